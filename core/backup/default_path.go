@@ -46,7 +46,10 @@ func (b *Backups) checkDefaultPath(ctx context.Context, r *Restore) (warning str
 	// The records suffice if this database backs up to the default path. They lack the backups of
 	// a lost server, which is what a restore of the whole database usually reads.
 	wholeDatabase := r.Scope == (Scope{}) && r.Shard == 0 && !r.VerifyOnly
-	if wholeDatabase || !slices.ContainsFunc(ranges, restoreRange.inDefaultPath) {
+	// Closing increments have no records either.
+	_, refused := reportBetterPaths(r, closestPoints(ranges, r))
+	if wholeDatabase || refused != nil && !r.Until.IsZero() ||
+		!slices.ContainsFunc(ranges, restoreRange.inDefaultPath) {
 		listed, err := b.listedRanges(ctx, r)
 		if err != nil {
 			return "", fault.Wrap(fault.CodeOf(err), err, "look for newer backups in other paths "+
@@ -97,6 +100,9 @@ func (b *Backups) listedRanges(ctx context.Context, r *Restore) (ranges []restor
 	folders, err := b.listFolders(ctx, r.Storage)
 	for folder, packs := range folders {
 		for _, e := range packs {
+			if e.kind == closing && r.Until.IsZero() {
+				continue
+			}
 			h := e.described()
 			p := restoreRange{folder: folder, from: e.at, to: e.at, unreadable: h == nil}
 			if h != nil {

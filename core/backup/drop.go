@@ -96,6 +96,8 @@ func (b *Backups) deletePacks(ctx context.Context, id string, ifPresent bool) er
 	var increments, full, others []*entry
 	for _, e := range all {
 		switch {
+		case e.kind == closing && e.prev == nil && b.isDropped(e.base): // by release 0.4
+			increments = append(increments, e)
 		case !e.partOf(id):
 			others = append(others, e)
 		case e.base != "":
@@ -113,6 +115,11 @@ func (b *Backups) deletePacks(ctx context.Context, id string, ifPresent bool) er
 		return err
 	}
 	return at.sweep(ctx, others)
+}
+
+func (b *Backups) isDropped(id string) bool {
+	_, err := b.record(id)
+	return fault.Is(err, fault.NotFound)
 }
 
 // dropSaved deletes the saved changes of dropped tables if r is the last backup of its lineage.

@@ -81,7 +81,7 @@ func parseName(name string) *entry {
 	if len(parts) == 5 {
 		e.series = parts[4]
 	}
-	if err != nil || e.kind != Incremental && e.kind != Log {
+	if err != nil || e.kind != Incremental && e.kind != Log && e.kind != closing {
 		return nil
 	}
 	return e
@@ -203,7 +203,12 @@ func (p *place) openEntry(ctx context.Context, e *entry) (*backup, error) {
 func (e *entry) described() *header { return cmp.Or(e.header, e.first.header) }
 
 // partOf reports whether the pack belongs to the backup with an id.
-func (e *entry) partOf(id string) bool { return cmp.Or(e.series, e.id) == id }
+func (e *entry) partOf(id string) bool {
+	if e.kind == closing {
+		return e.base == id
+	}
+	return cmp.Or(e.series, e.id) == id
+}
 
 // path returns the packs from the first of the chain to e.
 func (e *entry) path() (list []*entry) {

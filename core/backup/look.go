@@ -82,6 +82,9 @@ func summarize(folder string, packs []*entry, own map[string]bool) (list []Found
 	}
 	index, at := make(map[key]int), &place{Folder: folder}
 	for _, e := range packs { // by age
+		if e.kind == closing {
+			continue
+		}
 		h := e.described()
 		if e.gap != nil {
 			for i := range list {

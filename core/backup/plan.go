@@ -63,7 +63,7 @@ func (b *Backups) findChain(ctx context.Context, at *place, want chainWanted) (*
 		all = slices.DeleteFunc(all, func(e *entry) bool {
 			h := e.described()
 			return h != nil && !want.servedBy(h.Scope) || want.backup != "" && !e.partOf(want.backup) ||
-				e.series == "" && want.tooLate(e.at)
+				e.series == "" && want.tooLate(e.at) || e.kind == closing && want.until.IsZero()
 		})
 		if want.complete && written == nil &&
 			!slices.ContainsFunc(all, func(e *entry) bool { return e.described() != nil }) {
@@ -154,7 +154,11 @@ func (p *planner) candidates() (list []*entry) {
 		if p.until.IsZero() {
 			return 0
 		}
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), b.first.at.Compare(a.first.at))
+		order := cmp.Or(cmp.Compare(rank(a), rank(b)), b.first.at.Compare(a.first.at))
+		if order == 0 && (a.kind == closing || b.kind == closing) {
+			return a.at.Compare(b.at) // only the earlier one has the changes of dropped tables
+		}
+		return order
 	})
 	return list
 }

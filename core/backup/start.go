@@ -180,28 +180,18 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	return nil
 }
 
-// take makes the backup of a record. The note says why an increment became a full backup.
+// take makes the backup of a record. The note is for the job's message.
 func (b *Backups) take(ctx context.Context, at *place, r *record, all []*entry) (
 	t *taking, size int64, note string, err error,
 ) {
-	write := func(kind Kind, base *About, unsaved time.Time) error {
-		if t, err = b.begin(ctx, at, About{ID: r.ID, Kind: kind, Scope: r.Scope}, base); err != nil {
-			return err
-		}
-		defer t.close()
-		if base != nil {
-			t.delta.unsaved = unsaved
-		}
-		size, err = t.store()
-		return err
-	}
+	about := About{ID: r.ID, Kind: r.Kind, Scope: r.Scope}
 	if r.Kind == Incremental {
 		base, why, err := b.base(ctx, at, r, all)
 		if err != nil {
 			return nil, 0, "", err
 		}
 		if base != nil {
-			err := write(Incremental, &base.About, base.unsaved)
+			t, size, err := b.write(ctx, at, about, base)
 			if !fault.Is(err, fault.CursorTooOld) {
 				return t, size, "", err
 			}
@@ -212,8 +202,28 @@ func (b *Backups) take(ctx context.Context, at *place, r *record, all []*entry) 
 		}
 		note = "; it is a full one, because " + why
 	}
-	err = write(Full, nil, time.Time{})
+	about.Kind = Full
+	if t, size, err = b.write(ctx, at, about, nil); err == nil && r.Kind == Full {
+		note, err = b.closeChain(ctx, at, r, all)
+	}
 	return t, size, note, err
+}
+
+// write stores one pack, and returns the bytes that it has added. base is nil for a full backup.
+func (b *Backups) write(ctx context.Context, at *place, about About, base *soundBase) (
+	t *taking, size int64, err error,
+) {
+	if base == nil {
+		t, err = b.begin(ctx, at, about, nil)
+	} else if t, err = b.begin(ctx, at, about, &base.About); err == nil {
+		t.delta.unsaved = base.unsaved
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	defer t.close()
+	size, err = t.store()
+	return t, size, err
 }
 
 // soundBase is a backup that an increment can build on.
@@ -256,7 +266,8 @@ func (b *Backups) base(ctx context.Context, at *place, r *record, all []*entry) 
 		return nil, "the last one, " + last.ID + ", is missing from the folder or damaged", nil
 	}
 	for _, e := range all[i+1:] {
-		if h := e.described(); e.series == "" && known[e.id] == nil && h != nil && h.Scope == r.Scope {
+		if h := e.described(); e.partOf(e.id) && known[e.id] == nil && h != nil &&
+			h.Scope == r.Scope {
 			return nil, "the folder has backup " + e.id + ", which this data directory did not make", nil
 		}
 	}

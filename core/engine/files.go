@@ -93,6 +93,7 @@ func (e *Engine) openFlushes(ctx context.Context) error {
 		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,
 		Clock: e.clock, Now: e.opts.Now, Audit: e.audit, History: e.opts.HistoryRetention,
 		Deleted: e.opts.DeletedRetention, AuditLog: e.opts.AuditRetention,
+		Needed: func(since time.Time) (clock.Seq, error) { return e.backups.NeededHistory(since) },
 	}
 	upkeep := &cold.Upkeep{
 		Tier: e.cold, Wear: policy.Wear(), Now: e.opts.Now, Parts: e.shardWork,

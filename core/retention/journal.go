@@ -25,7 +25,11 @@ func (k *Keeper) keepJournals(ctx context.Context, below clock.Seq) error {
 
 // BeginJournal has a shard that this node leads have a journal, where all nodes know of them.
 func (k *Keeper) BeginJournal(ctx context.Context, s ident.ShardID) error {
-	return k.keepJournal(ctx, s, k.historyBelow())
+	below, err := k.historyBelow()
+	if err != nil {
+		return err
+	}
+	return k.keepJournal(ctx, s, below)
 }
 
 func (k *Keeper) keepJournal(ctx context.Context, s ident.ShardID, below clock.Seq) error {

@@ -33,6 +33,9 @@ type Keeper struct {
 	// How long changes, deleted rows and the audit log are kept. Tables may say more of
 	// deleted rows.
 	History, Deleted, AuditLog time.Duration
+	// Needed returns the seq from which backups need the history, counting only those that were
+	// taken after a time. It may be nil.
+	Needed func(since time.Time) (clock.Seq, error)
 
 	queues trimQueues
 }
@@ -42,7 +45,11 @@ const trimChunk = 250
 
 // Purge removes what a shard keeps of a table's deleted rows beyond their retention.
 func (k *Keeper) Purge(ctx context.Context, t *ddl.Table, s ident.ShardID) error {
-	return k.trim(ctx, t, s, k.trimOf(t, k.historyBelow()))
+	below, err := k.historyBelow()
+	if err != nil {
+		return err
+	}
+	return k.trim(ctx, t, s, k.trimOf(t, below))
 }
 
 // TrimAudit removes rows of system.audit_log that are older than the retention, on the shards
@@ -65,7 +72,10 @@ func (k *Keeper) TrimAudit(ctx context.Context) error {
 // have of that time. Cursors from before are answered by a resync afterwards.
 func (k *Keeper) TrimHistory(ctx context.Context) error {
 	k.queues.expire(k.Clock.Time())
-	below := k.historyBelow()
+	below, err := k.historyBelow()
+	if err != nil {
+		return err
+	}
 	for _, t := range k.Catalog.Snapshot().All() {
 		if t.State != ddl.Ready || t.Kind == ddl.StreamTable {
 			continue
@@ -86,9 +96,15 @@ func (k *Keeper) TrimHistory(ctx context.Context) error {
 	return k.keepJournals(ctx, below)
 }
 
-// historyBelow returns the seq below which history is older than its retention.
-func (k *Keeper) historyBelow() clock.Seq {
-	return clock.SeqAt(k.Clock.Time().Add(-k.History))
+// historyBelow returns the seq below which history can be removed. It stays up to a quarter longer
+// than its retention for the next backup, since nightly ones end more than a day after the last.
+func (k *Keeper) historyBelow() (clock.Seq, error) {
+	expired := k.Clock.Time().Add(-k.History)
+	if k.Needed == nil {
+		return clock.SeqAt(expired), nil
+	}
+	needed, err := k.Needed(expired.Add(-k.History / 4))
+	return min(needed, clock.SeqAt(expired)), err
 }
 
 // EvictExpired removes the rows of stream tables that have expired, and their
