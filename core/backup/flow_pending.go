@@ -139,14 +139,24 @@ func (o changeOrigin) compare(other changeOrigin) int {
 }
 
 // originOf returns the origin of a change that was made in a shard.
-func (s *runSet) originOf(in ident.ShardID, seq clock.Seq) changeOrigin {
+func originOf(sorted []changeOrigin, in ident.ShardID, seq clock.Seq) changeOrigin {
 	unknown := changeOrigin{Shard: in, last: seq}
-	i, _ := slices.BinarySearchFunc(s.origins, unknown, changeOrigin.compare)
-	if i == len(s.origins) || s.origins[i].Shard != in ||
-		seq <= s.origins[i].last-clock.Seq(s.origins[i].Changes) {
+	i, _ := slices.BinarySearchFunc(sorted, unknown, changeOrigin.compare)
+	if i == len(sorted) || sorted[i].Shard != in ||
+		seq <= sorted[i].last-clock.Seq(sorted[i].Changes) {
 		return unknown
 	}
-	return s.origins[i]
+	return sorted[i]
+}
+
+// hides reports whether a change only moved a row to the key with its author's alias. As in package
+// feed, an update to an alias loses the old id.
+func (o changeOrigin) hides(c *feed.Change) bool {
+	if o.Depth != commit.AliasDepth {
+		return false
+	}
+	c.Old = c.New
+	return c.Op != row.Update
 }
 
 // queuePending stores the runs of the pending changes, and reports their number.
@@ -209,14 +219,12 @@ func (s *runSet) queuePending(ctx context.Context) error {
 
 // pendingRun returns the run of a change in a shard, or nil if it needs none.
 func (s *runSet) pendingRun(f *pendingFlow, c *feed.Change, in ident.ShardID) (*storedRun, error) {
-	o := s.originOf(s.oldPositions.origin(in, c.Seq), c.Seq)
+	o := originOf(s.origins, s.oldPositions.origin(in, c.Seq), c.Seq)
 	if c.Seq <= s.oldPositions.ofOwner(&f.follower, in, c.Owner) {
 		return nil, nil
 	}
-	if o.Depth == commit.AliasDepth { // as in package feed
-		if c.Old = c.New; c.Op != row.Update {
-			return nil, nil
-		}
+	if o.hides(c) {
+		return nil, nil
 	}
 	text, err := f.build(c, o.Shard, max(o.Depth, 0), o.Writer)
 	if text == nil || err != nil {

@@ -41,13 +41,15 @@ type shardPositions struct {
 // positions has the positions in all shards of the database that made a backup.
 type positions struct {
 	at     time.Time
+	exact  bool // see About.Exact
 	layout keyspace.Layout
 	births map[ident.ShardID]clock.Seq
 	shards map[ident.ShardID]shardPositions
 }
 
 func newPositions(a *About, at time.Time) *positions {
-	return &positions{at, keyspace.Layout{Initial: int(a.sharedShard()) - 1, Count: len(a.To) - 2},
+	return &positions{at, a.Exact,
+		keyspace.Layout{Initial: int(a.sharedShard()) - 1, Count: len(a.To) - 2},
 		a.Births, make(map[ident.ShardID]shardPositions)}
 }
 
@@ -69,10 +71,15 @@ func (p *positions) origin(s ident.ShardID, seq clock.Seq) ident.ShardID {
 
 // ofTopic returns the seq after which a topic may not have been fed the changes of a shard.
 func (p *positions) ofTopic(id int, s ident.ShardID) clock.Seq {
-	if at, behind := p.shards[s].Topics[id]; behind {
+	at, behind := p.shards[s].Topics[id]
+	if !behind {
+		at = p.shards[s].Seen
+	}
+	if p.exact {
 		return at
 	}
-	return p.shards[s].Seen
+	// The backup may have read a partition's shard before it got the changes up to the position.
+	return min(at, clock.SeqAt(at.Time().Add(-markSlack)))
 }
 
 // ofFlow returns the seq after which the changes of a shard may lack their runs.

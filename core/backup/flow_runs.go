@@ -162,7 +162,7 @@ func (f *changeFrame) scanRequests(s ident.ShardID, after clock.Seq, wanted func
 	do func(id []byte, seq clock.Seq, result []byte) error,
 ) error {
 	part, err := f.Machine.Partition(s)
-	if err != nil || len(f.followers.flows) == 0 {
+	if err != nil {
 		return err
 	}
 	if f.From != nil {
@@ -181,6 +181,9 @@ func (f *changeFrame) scanRequests(s ident.ShardID, after clock.Seq, wanted func
 
 // addWrites adds the marks of the writes that steps have made in a shard.
 func (f *changeFrame) addWrites(s ident.ShardID) error {
+	if len(f.followers.flows) == 0 {
+		return nil
+	}
 	wanted := func(id []byte) bool {
 		_, run, _, ok := stepOfRequest(id)
 		return ok && f.mayResume(string(run))
@@ -203,6 +206,9 @@ func (f *changeFrame) addOrigins(s ident.ShardID) error {
 	after := f.To[s]
 	for _, flow := range f.followers.flows {
 		after = min(after, f.positions.ofFlow(flow, s))
+	}
+	for _, topic := range f.followers.topics {
+		after = min(after, f.positions.ofFollower(topic, s))
 	}
 	wanted := func(id []byte) bool { // root replaces authors by aliases
 		_, _, _, ofStep := stepOfRequest(id)

@@ -216,7 +216,11 @@ func (s *runSet) admit(r *storedRun) bool {
 // eachMark calls do with the marks and ended runs up to the restored moment. It does not collect
 // them, because a long chain has those of many runs that have ended since.
 func (c *chain) eachMark(do func(name string, rec row.Record) error) error {
-	k := catalog.KeptRuns
+	return c.eachVersion(catalog.KeptRuns, do)
+}
+
+// eachVersion calls do with all versions of a table's documents up to the restored moment.
+func (c *chain) eachVersion(k *catalog.Kept, do func(name string, rec row.Record) error) error {
 	wanted := func(at *spot) bool {
 		return at.table == k.Table().ID && (at.kind == framePairs || at.kind == frameChanges)
 	}

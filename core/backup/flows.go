@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
-	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -64,8 +63,10 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 		}
 	}
 	if len(f.topics) > 0 {
-		f.notef("topics are restored without their dead letters and messages, even unacknowledged ones")
 		if err := f.renumberTopics(ctx); err != nil {
+			return err
+		}
+		if err := f.restoreMessages(ctx); err != nil {
 			return err
 		}
 	}
@@ -290,10 +291,7 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 	if len(f.topicIDs) == 0 {
 		return nil
 	}
-	isPosition := func(k *storedstate.Kind) bool {
-		return k != nil && k.Owner == storedstate.Topic && k.Restore == storedstate.Adapted
-	}
-	for _, k := range storedstate.Tables(isPosition) {
+	for _, k := range []*catalog.Kept{catalog.KeptTopicEnds, catalog.KeptTopicGroups} {
 		docs, err := f.docs(k)
 		if err != nil {
 			return err
@@ -302,14 +300,14 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 		for key, rec := range docs {
 			old, partition, rest, ok := topics.PlaceOf(nameOf(key.pk))
 			id, restored := f.topicIDs[old]
-			if !ok || !restored || !isPosition(key.kind(k)) {
+			if !ok || !restored || k == catalog.KeptTopicEnds && rest != "" {
 				continue
 			}
 			var doc map[string]json.RawMessage
 			if err := k.Decode(rec, &doc); err != nil {
 				return err
 			}
-			delete(doc, "open") // a backup has no messages
+			delete(doc, "open") // without messages, or the group would exist
 			delete(doc, "claims")
 			w, err := k.Put(fmt.Sprintf("%010d/%03d/%s", id, partition, rest), doc, 0)
 			if err != nil {

@@ -61,12 +61,17 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 	}
 	name := nameOf(string(pk))
 	k := storedstate.OfDocument(def.ID, owner, name)
+	if rec.Deleted && k != nil && k.Owner == storedstate.Topic {
+		rec.Payload = nil // or each message would be shipped again when it expires
+	}
 	switch {
 	case k == nil: // see undeclaredNote
 		return t.Scope == Scope{}, nil
 	case !t.backsUp(k) || t.excludes(owner):
 		return false, nil
 	case k.Table == catalog.KeptCursors && name == positionsName: // see addPositions
+		return false, nil
+	case k.Erasure == storedstate.EraseMessages && !t.FlowPositions: // no restore would read them
 		return false, nil
 	case k.Owner == storedstate.EventOwner:
 		return t.includesRun(k.Table, name, rec), nil

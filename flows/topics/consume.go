@@ -178,7 +178,7 @@ func (p *partition) plan(g *group, exists bool, t *taking, shorten bool) (r turn
 		return r, err
 	}
 	if r.changed = !exists; !exists {
-		if err := g.startAt(t.From, end); err != nil {
+		if err := p.startAt(g, t.From); err != nil {
 			return r, err
 		}
 		r.NewGroup = true

@@ -59,6 +59,18 @@ func (s *Source) signature() string {
 	return s.table() + " " + s.Payload + " " + plan.Summarize(s.Where).Normalized(nil)
 }
 
+func (t *Topic) signatures() []string {
+	all := make([]string, len(t.Sources))
+	for i := range t.Sources {
+		all[i] = t.Sources[i].signature()
+	}
+	return all
+}
+
+func (t *Topic) partitionOf(m *stored) int {
+	return int(m.orderKey(t.ByOwner) % uint64(t.Partitions))
+}
+
 // covers reports whether the topic's sources already make every message that src would.
 func (t *Topic) covers(src *Source) bool {
 	signature, missing := src.signature(), slices.Clone(src.Ops)

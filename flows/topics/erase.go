@@ -38,7 +38,7 @@ func (s *Service) redactLetter(d *catalog.Document, user ident.UserID, alias str
 		d.Text = nil
 		return true, nil
 	}
-	changed, err := s.replaceAuthor(&l.stored, user, alias)
+	changed, err := l.replaceAuthor(s.sourceOf(&l.stored), user, alias)
 	if changed {
 		d.Text, err = json.Marshal(l)
 	}
@@ -58,7 +58,7 @@ func (s *Service) redactBatch(d *catalog.Document, user ident.UserID, alias stri
 			*m, changed = stored{}, true
 			continue
 		}
-		replaced, err := s.replaceAuthor(m, user, alias)
+		replaced, err := m.replaceAuthor(s.sourceOf(m), user, alias)
 		if err != nil {
 			return false, err
 		}
@@ -70,18 +70,23 @@ func (s *Service) redactBatch(d *catalog.Document, user ident.UserID, alias stri
 	return changed, err
 }
 
+// sourceOf returns the table of a message, or nil if it was dropped.
+func (s *Service) sourceOf(m *stored) *ddl.Table {
+	ns, name, _ := strings.Cut(m.Source, ".")
+	if t, err := s.Catalog.Snapshot().Table(ident.NamespaceID(ns), name); err == nil {
+		return t
+	}
+	return nil
+}
+
 // replaceAuthor replaces the user as the author in a message about a row of a group. It edits the
 // text of the payload, which encoding/json has written, so that the columns keep their order.
-func (s *Service) replaceAuthor(m *stored, user ident.UserID, alias string) (bool, error) {
+func (m *stored) replaceAuthor(t *ddl.Table, user ident.UserID, alias string) (bool, error) {
 	if _, ofGroup := m.Owner.Group(); !ofGroup {
 		return false, nil
 	}
 	member := []byte(":") // any column, if the table was dropped or the column renamed
-	ns, name, _ := strings.Cut(m.Source, ".")
-	t, err := s.Catalog.Snapshot().Table(ident.NamespaceID(ns), name)
-	if err != nil {
-		t = nil
-	} else {
+	if t != nil {
 		if t.AuthorColumn() < 0 {
 			return false, nil
 		}

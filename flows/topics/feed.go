@@ -264,10 +264,7 @@ func (f *Feed) page(t *Topic, b *recent.Batch, from clock.Seq) (next clock.Seq, 
 			return 0, err
 		}
 	}
-	signatures := make([]string, len(t.Sources))
-	for i := range t.Sources {
-		signatures[i] = t.Sources[i].signature()
-	}
+	signatures := t.signatures()
 	var current *Topic
 	if len(page.Changes) > 0 {
 		if current, err = f.currentTopic(f.ctx, t.Name); err != nil {
@@ -284,7 +281,7 @@ func (f *Feed) page(t *Topic, b *recent.Batch, from clock.Seq) (next clock.Seq, 
 			if !current.has(m.From) { // the change may be later than the DROP SOURCE
 				continue
 			}
-			at := int(m.orderKey(t.ByOwner) % uint64(t.Partitions))
+			at := t.partitionOf(&m.stored)
 			parts[at] = append(parts[at], m)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -46,15 +48,7 @@ func (k *marks) take(from *parcel, m *sent, top int) (isNew bool, _ error) {
 	var own *mark
 	layout := k.view.Layout()
 	for level := range top + 1 {
-		shard := from.Shard // rows without an owner never move
-		if m.Owner != "" {
-			shard = layout.WithCount(layout.Initial << level).Of(m.Owner)
-		}
-		name := fmt.Sprintf("%s%d/%d", k.prefix(), m.From, shard)
-		if level > 0 {
-			name += fmt.Sprint("/", level)
-		}
-		at, err := k.get(name)
+		at, err := k.get(k.markName(layout, from.Shard, m, level))
 		if err != nil || m.Seq <= at.Seq {
 			return false, err
 		}
@@ -64,6 +58,19 @@ func (k *marks) take(from *parcel, m *sent, top int) (isNew bool, _ error) {
 	}
 	own.Seq, own.raised = m.Seq, true
 	return true, nil
+}
+
+// markName returns the name of a message's mark at a level. shard is used for rows without an
+// owner, which never move.
+func (at place) markName(layout keyspace.Layout, shard ident.ShardID, m *sent, level int) string {
+	if m.Owner != "" {
+		shard = layout.WithCount(layout.Initial << level).Of(m.Owner)
+	}
+	name := fmt.Sprintf("%s%d/%d", at.prefix(), m.From, shard)
+	if level > 0 {
+		name += fmt.Sprint("/", level)
+	}
+	return name
 }
 
 func (k *marks) get(name string) (m *mark, err error) {

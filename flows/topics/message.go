@@ -223,13 +223,15 @@ func cut(all []sent) (changed bool) {
 	return changed
 }
 
+// largeMessage is the size of a key or payload above which it may be cut.
+const largeMessage = 64 << 10
+
 // cut replaces a large payload by one that says so; the consumer reads the row by its key. A
 // primary key can be as large as a row, so it may have to be shortened too.
 func (m *stored) cut() (changed bool) {
-	const large = 64 << 10
-	if len(m.Key) > large {
-		m.Key = fault.Excerpt(m.Key, large/2)
-	} else if len(m.Payload) <= large {
+	if len(m.Key) > largeMessage {
+		m.Key = fault.Excerpt(m.Key, largeMessage/2)
+	} else if len(m.Payload) <= largeMessage {
 		return false
 	}
 	isUndo := bytes.HasSuffix(m.Payload, []byte(undoEnding))

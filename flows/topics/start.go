@@ -3,16 +3,21 @@ package topics
 import (
 	"context"
 
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// startAt sets the position of a new group in a partition that ends at end.
-func (g *group) startAt(from, end int64) error {
-	if g.next = max(from, 0); from == ast.TopicLatest {
-		g.next = end
+// startAt sets the position of a new group.
+func (p *partition) startAt(g *group, from int64) error {
+	var end endDoc
+	if _, err := p.On(p.shard).Get(catalog.KeptTopicEnds, p.prefix(), &end); err != nil {
+		return err
 	}
-	return within(from, end)
+	if g.next = max(from, end.Start); from == ast.TopicLatest {
+		g.next = end.Next
+	}
+	return within(from, end.Next)
 }
 
 // startGroup creates a group unless it exists.
@@ -21,11 +26,7 @@ func (p *partition) startGroup(ctx context.Context, r *groupReset) error {
 		if exists {
 			return false, nil, nil
 		}
-		end, err := p.end()
-		if err != nil {
-			return false, nil, err
-		}
-		return true, nil, g.startAt(r.To, end)
+		return true, nil, p.startAt(g, r.To)
 	})
 }
 

@@ -45,6 +45,7 @@ const numbersName = "numbers"
 type endDoc struct {
 	Next  int64 `json:"next"`            // offset of the next message
 	Level int   `json:"level,omitempty"` // the highest of its marks
+	Start int64 `json:"start,omitempty"` // where new groups begin, after a restore with UNTIL
 }
 
 // batchDoc are messages that came at once. KeptTopicMessages has it under the first offset.

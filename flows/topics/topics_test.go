@@ -292,8 +292,7 @@ func TestTopic_refuses(t *testing.T) {
 		"ALTER TOPIC chat.news ADD SOURCE chat.vault ON INSERT")
 }
 
-// TestTopic_restored is in a backup of the database without its messages. Consumers go on behind
-// them, and hear of what changes after the restore.
+// TestTopic_restored continues after the acknowledged messages, which can still be read.
 func TestTopic_restored(t *testing.T) {
 	t.Parallel()
 	safe := t.TempDir()
@@ -315,7 +314,7 @@ func TestTopic_restored(t *testing.T) {
 	}
 	second.run(user("alice"), "INSERT INTO chat.messages VALUES (2, 'a', 'two')")
 	second.want("CONSUME FROM chat.news GROUP 'w' WAIT '30s'", "1|2", "offset", "key")
-	second.want("CONSUME FROM chat.news FROM EARLIEST", "1|2", "offset", "key")
+	second.want("CONSUME FROM chat.news FROM EARLIEST", "0|1 1|2", "offset", "key")
 }
 
 // TestTopic_parameters takes an offset as a number, or as the text that JSON has for a BIGINT.

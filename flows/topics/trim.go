@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -59,7 +61,7 @@ func (s *Service) old(ctx context.Context, on ident.ShardID, k *catalog.Kept, fr
 ) {
 	v := s.DB.View()
 	defer v.Release()
-	next, fresh := behindAll, false
+	next, fresh, restoring := behindAll, false, false
 	err = k.On(on).Between(s.DB, v, from, behindAll, false,
 		func(name string, seq clock.Seq, decode func(any) error) error {
 			if len(gone) == trimChunk {
@@ -68,9 +70,12 @@ func (s *Service) old(ctx context.Context, on ident.ShardID, k *catalog.Kept, fr
 			}
 			at, _, err := placeOf(name)
 			if err == nil && !fresh && s.topic(at.topic) == nil {
-				fresh, err = true, s.refresh(ctx) // after the view was taken, so it has all its topics
+				// After the view was taken, so that each of its topics is defined or being restored.
+				fresh, err = true, s.Log.Barrier(ctx, ident.SystemShard)
+				restoring = s.mayBeRestoring()
+				err = errors.Join(err, s.Load())
 			}
-			is := s.topic(at.topic) == nil
+			is := s.topic(at.topic) == nil && !restoring
 			if err == nil && !is {
 				is, err = s.expired(k, decode)
 			}
@@ -89,6 +94,13 @@ func (s *Service) old(ctx context.Context, on ident.ShardID, k *catalog.Kept, fr
 		err = nil
 	}
 	return gone, next, err
+}
+
+// mayBeRestoring reports whether a restore may be writing the partitions of topics, which it
+// defines only when its tables become ready.
+func (s *Service) mayBeRestoring() bool {
+	return slices.ContainsFunc(s.Catalog.Snapshot().All(),
+		func(t *ddl.Table) bool { return t.State == ddl.Creating })
 }
 
 // expired reports whether a document of a topic that there is was kept for long enough.

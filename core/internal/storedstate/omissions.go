@@ -25,8 +25,6 @@ var (
 		"two databases must not continue one chain")
 	lostSecrets = lost("logins (unless auth.jwt_secret is the same)",
 		"a copy must not accept or sign the tokens of its original")
-
-	lostMessages = lost("messages and dead letters of topics", "backups have only the positions")
 )
 
 func lost(name, reason string) Restore { return Restore{Reason: reason, Loss: name} }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/system/cluster"
@@ -57,4 +58,40 @@ func TestCluster_Topics(t *testing.T) {
 		got, err := c.Root(3).SQL(t.Context(), "SELECT last_acked_offset FROM system.topic_offsets")
 		return err == nil && fmt.Sprint(got.Strings()) == fmt.Sprintf("[[%d]]", 3*users*rows-1)
 	})
+}
+
+// TestCluster_TopicsRestored restores topics on shards that the restoring node does not hold, and
+// then a user from between two full backups.
+func TestCluster_TopicsRestored(t *testing.T) {
+	t.Parallel()
+	const users = 24
+	root := cluster.Start(t, 6).Root(1)
+	run := func(sql string) [][]string { return testkit.Must(t, root, sql).Strings() }
+	job := func(sql string) {
+		row := run(sql)[0]
+		run("WAIT FOR JOB '" + row[len(row)-1] + "'")
+		end := run("SELECT status, error FROM system.jobs WHERE job_id = '" + row[len(row)-1] + "'")[0]
+		if end[0] != "completed" {
+			t.Fatalf("%s: %v", sql, end)
+		}
+	}
+	run("CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')")
+	run("CREATE NAMESPACE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY)")
+	run("CREATE TOPIC shop.work PARTITIONS 8; ALTER TOPIC shop.work ADD SOURCE shop.orders ON INSERT")
+	job("BACKUP DATABASE TO STORAGE safe")
+	run("INSERT INTO shop.u0.orders VALUES (1)")
+	evening := time.Now().UTC().Add(time.Millisecond).Format("2006-01-02 15:04:05.000")
+	for u := users - 1; u >= 0; u-- {
+		run(fmt.Sprintf("INSERT INTO shop.u%d.orders VALUES (2)", u))
+	}
+	job("BACKUP DATABASE TO STORAGE safe")
+	run("DROP NAMESPACE shop CASCADE")
+	job("RESTORE NAMESPACE shop FROM STORAGE safe")
+	if got := run("CONSUME FROM shop.work"); len(got) != users+1 {
+		t.Errorf("%d messages, want %d: %v", len(got), users+1, got)
+	}
+	job("RESTORE USER 'u0' FROM STORAGE safe UNTIL '" + evening + "'")
+	if got := fmt.Sprint(run("SELECT id FROM shop.u0.orders")); got != "[[1]]" {
+		t.Errorf("orders %s, want [[1]]", got)
+	}
 }
