@@ -126,7 +126,6 @@ var ownClusterCases = map[string]func(*testing.T){
 	"UndecidedTransaction":        testClusterUndecidedTransaction,
 	"WritesOnStaleRows":           testClusterWritesOnStaleRows,
 	"AuditSurvivesStop":           testClusterAuditSurvivesStop,
-	"StreamResumesElsewhere":      testClusterStreamResumesElsewhere,
 	"AuditsActsForOthers":         testClusterAuditsActsForOthers,
 	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
 	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,

@@ -401,7 +401,7 @@ func testClusterRestoresRequestsAndGuests(t *testing.T) {
 	}
 	for n, kind := range []string{"", "INCREMENTAL"} {
 		send(old, 5*n, 5*n+5)
-		old.complete("DELETE FROM app.*.t WHERE id > 0")
+		old.ends(1, old.job(1, "DELETE FROM app.*.t WHERE id > 0"), "completed")
 		old.complete("BACKUP DATABASE TO STORAGE safe " + kind)
 	}
 	ns := open(6, 6)
