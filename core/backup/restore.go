@@ -152,7 +152,7 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 // already show as reached.
 func (b *Backups) shipUpTo(ctx context.Context, at *place, until time.Time) error {
 	list, err := b.toShip()
-	if err != nil || until.After(b.Clock.Time()) {
+	if err != nil || until.After(b.Clock.Now().Time()) {
 		return err
 	}
 	for _, r := range list {

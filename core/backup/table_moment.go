@@ -185,11 +185,13 @@ func (m *tableMoment) startIncrement(ctx context.Context) (string, error) {
 	r, until := m.request, m.request.Until
 	if m.before != 0 {
 		until = m.before.Time()
-	} else if !m.Alone { // a cluster can't stop inside an increment
+	} else if !m.Alone || until.After(m.Clock.Time()) { // a cluster can't stop inside an increment
 		return "", nil
 	}
-	covers := func(l *openLineage) bool { return l.Continuous || !l.At.Before(until) }
-	if len(m.lineages) == 0 || until.After(m.Clock.Time()) || slices.ContainsFunc(m.lineages, covers) {
+	covers := func(l *openLineage) bool {
+		return l.Continuous || l.At.After(until) || m.before == 0 && l.At.Equal(until)
+	}
+	if len(m.lineages) == 0 || slices.ContainsFunc(m.lineages, covers) {
 		return "", nil
 	}
 	newest := slices.MaxFunc(m.lineages, func(a, b *openLineage) int { return a.At.Compare(b.At) })
@@ -263,6 +265,10 @@ func (m *tableMoment) chainBeforeRemoval(ctx context.Context) (*chain, error) {
 	}
 	for n := len(c.links); n > 1 && c.links[n-2].To[ident.SystemShard] >= m.before; n-- {
 		c.links = c.links[:n-1]
+	}
+	if c.last().To[ident.SystemShard] < m.before { // it is from earlier in the same millisecond
+		return nil, fault.New(fault.TransactionConflict, "the backups do not have the last changes of "+
+			"table %s yet; run the statement again", m.request.tableName())
 	}
 	c.until = m.before - 1
 	return c, nil
