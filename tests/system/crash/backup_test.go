@@ -81,6 +81,12 @@ func TestBackup(t *testing.T) {
 // waitFor runs a statement that starts a job, and waits for that.
 func waitFor(t *testing.T, c *blackbox.Client, sql string) {
 	t.Helper()
-	row := testkit.Must(t, c, sql).Strings()[0]
-	testkit.Must(t, c, "WAIT FOR JOB '"+row[len(row)-1]+"'")
+	started := testkit.Must(t, c, sql)
+	for _, column := range started.Schema {
+		if column.Name == "job_id" {
+			testkit.Must(t, c, "WAIT FOR JOB $1", started.Rows[0][column.Index])
+			return
+		}
+	}
+	t.Fatalf("%s started no job: %+v", sql, started)
 }
