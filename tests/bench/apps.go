@@ -88,6 +88,9 @@ func (b *appsBench) measureRelease(
 	if err == nil && b.appsOptions.sixNodes {
 		err = r.runLoads(ctx, teamChat, 6, prefix+"six_", room)
 	}
+	if err == nil { // on a server without the other loads' rows
+		err = r.runLoads(ctx, teamChat, 1, prefix, appLoad{"backup", (*appSite).backUpChat})
+	}
 	if err == nil {
 		err = r.runLoads(ctx, assistantApp, 1, prefix, appLoad{"assistant", (*appSite).assistantAnswers})
 	}

@@ -147,7 +147,7 @@ func TestRun_apps_system(t *testing.T) {
 	t.Chdir(repository)
 	var out strings.Builder
 	err := run(t.Context(), []string{"-bin", binary, "-only=^apps$", "-members=3", "-time=50ms"}, &out)
-	if err != nil || strings.Count(out.String(), `"apps_`) != 12 {
+	if err != nil || strings.Count(out.String(), `"apps_`) != 14 {
 		t.Fatalf("%v, after\n%s", err, &out)
 	}
 }

@@ -28,6 +28,8 @@ func (r Run) AppCosts() ([]AppCost, error) {
 		{"stream", "sent to each member for a streamed answer of 1.5 KB", "KB"},
 		{"resume", "resuming a timeline of 400 rows after one missed message", "KB"},
 		{"flows", "an INSERT beside ten flows that it does not start", "inserts"},
+		{"backup_size", "a full backup of 100 rooms with 100 new messages each", "KB"},
+		{"backup_time", "taking that backup, to a folder", "ms"},
 		{"assistant", "the assistant's answer of 300 tokens", "inserts"},
 		{"users_2", "active users in rooms of 2", "per core"},
 		{"users_10", "active users in rooms of 10", "per core"},
