@@ -18,7 +18,8 @@ func (o *Optimizer) toIn(c *expr.Expr) *expr.Expr {
 		return c
 	}
 	t, filters, ok := singleTable(rel.PlanOf(c.Sub))
-	if !ok {
+	// Each step of a repair would collect an owner's whole past, to test a small part of the rows.
+	if !ok || t.AsOf != nil && t.Def.Bare != nil {
 		return c
 	}
 	parts := classify(filters, t.Regs())
