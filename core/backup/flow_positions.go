@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"hash/fnv"
 	"slices"
@@ -36,6 +37,21 @@ type shardPositions struct {
 		Read   clock.Seq
 		Owners map[uint32]clock.Seq
 	}
+	// Earlier is the version from markSlack before a cluster's backup, if that is another one. The
+	// backup may have read a topic's shard before the messages of the later positions arrived there.
+	Earlier *shardPositions `json:",omitempty"`
+}
+
+// ofTopic returns the seq after which a topic may not have been fed the shard's changes.
+func (p shardPositions) ofTopic(id int) clock.Seq {
+	at, behind := p.Topics[id]
+	if !behind {
+		at = p.Seen
+	}
+	if p.Earlier != nil {
+		at = min(at, p.Earlier.ofTopic(id))
+	}
+	return at
 }
 
 // positions has the positions in all shards of the database that made a backup.
@@ -69,17 +85,20 @@ func (p *positions) origin(s ident.ShardID, seq clock.Seq) ident.ShardID {
 	return s
 }
 
-// ofTopic returns the seq after which a topic may not have been fed the changes of a shard.
-func (p *positions) ofTopic(id int, s ident.ShardID) clock.Seq {
-	at, behind := p.shards[s].Topics[id]
-	if !behind {
-		at = p.shards[s].Seen
-	}
+// settledUpTo returns the seq up to which stored positions have their effects in all shards.
+func (p *positions) settledUpTo() clock.Seq {
 	if p.exact {
-		return at
+		return clock.MaxSeq
 	}
-	// The backup may have read a partition's shard before it got the changes up to the position.
-	return min(at, clock.SeqAt(at.Time().Add(-markSlack)))
+	return clock.SeqAt(p.at.Add(-markSlack))
+}
+
+// advance replaces the positions of a shard by a version that was stored at a seq.
+func (p *positions) advance(s ident.ShardID, next shardPositions, seq clock.Seq) {
+	if last := p.shards[s]; seq > p.settledUpTo() {
+		next.Earlier = cmp.Or(last.Earlier, &last)
+	}
+	p.shards[s] = next
 }
 
 // ofFlow returns the seq after which the changes of a shard may lack their runs.
@@ -154,10 +173,34 @@ func (t *taking) surveyPositions(base *About) error {
 			if _, err := catalog.KeptCursors.On(s).Get(t.DB, t.view, positionsName, &stored); err != nil {
 				return err
 			}
+			if stored.Earlier, err = t.earlierPositions(s); err != nil {
+				return err
+			}
 			t.positions.shards[s] = stored
 		}
 	}
 	return nil
+}
+
+// earlierPositions returns shardPositions.Earlier for a full backup.
+func (t *taking) earlierPositions(s ident.ShardID) (earlier *shardPositions, err error) {
+	p, ok := t.view.Partition(catalog.KeptCursors.Table().Partition(s))
+	if !ok {
+		return nil, nil
+	}
+	changes := table.Table{Part: p}.Changes(t.ctx, t.view, "", t.positions.settledUpTo())
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	for changes.Next() {
+		if nameOf(string(changes.Entry().PK)) != positionsName {
+			continue
+		}
+		before, _, err := changes.Images()
+		if earlier = new(shardPositions); before != nil && err == nil {
+			err = catalog.KeptCursors.Decode(*before, earlier)
+		}
+		return earlier, err
+	}
+	return nil, nil
 }
 
 // pendingFrom returns the seq after which a flow or topic may need the changes of a table in a
@@ -183,7 +226,7 @@ func (p *positions) ofFollower(f *follower, s ident.ShardID) clock.Seq {
 	}
 	from := clock.MaxSeq
 	for _, source := range f.Sources {
-		from = min(from, p.rewound(&follower{Begun: source.Begun}, s, p.ofTopic(f.ID, s)))
+		from = min(from, p.rewound(&follower{Begun: source.Begun}, s, p.shards[s].ofTopic(f.ID)))
 	}
 	return from
 }
@@ -235,7 +278,7 @@ func (c *chain) positions() (*positions, error) {
 		err = errors.Join(err, catalog.KeptRuns.Decode(rec, &stored))
 		for _, s := range p.layout.All() { // a later split has copied them
 			if ancestor(p.layout, s, ident.ShardID(stored.Shards-1)) == ident.ShardID(n) {
-				p.shards[s] = stored
+				p.advance(s, stored, rec.Seq)
 			}
 		}
 		return err
