@@ -22,8 +22,8 @@ func labelQuery(expression string) string { return "SELECT (" + expression + ") 
 func (g *generation) chooseLabel(ctx context.Context, id session.Identity) (err error) {
 	r := g.run
 	switch {
-	case g.RunID != r.ID: // a backup has no history, so an undo would miss the earlier calls
-		g.ToolLabel = ""
+	case g.RunID != r.ID && (r.Restored == nil || !r.Restored.Labels):
+		g.ToolLabel = "" // an undo would miss the calls before the restore
 	case len(g.Tools) == 0 || g.History != nil:
 	case g.Label == "":
 		g.ToolLabel = "flow-" + r.originalID() + "-" + r.stepKey()

@@ -347,9 +347,8 @@ func TestGenerate_restoreDuringACall(t *testing.T) {
 	a.completes("RESTORE NAMESPACE shop FROM STORAGE safe")
 	a.answers(alice, 1, "Done.|stop 20 10 2")
 	a.eventually(alice, "SELECT body FROM shop.notes ORDER BY id", "a b")
-	if got := a.changes(alice, "IN shop.notes LIMIT 1", operationOfChange, labelOfChange); got != "INSERT|" {
-		t.Errorf("the call after the restore is %q; it should have no label", got)
-	}
+	a.run(alice, "UNDO CHANGES LABEL '"+a.changes(alice, "IN shop.notes LIMIT 1", labelOfChange)+"'")
+	a.eventually(alice, "SELECT COUNT(*) FROM shop.notes", "0")
 	if got := a.lastMessages(); !strings.Contains(got, "tool:The server was restored") {
 		t.Errorf("the model got %q", got)
 	}

@@ -115,6 +115,27 @@ func TestRestore_holdsPendingChangesWithUntil(t *testing.T) {
 	}
 }
 
+func TestRestore_holdsARestoredBacklogWithUntil(t *testing.T) {
+	t.Parallel()
+	s, alice := withBackups(t, t.TempDir(), "", flows.Options{}), user("alice")
+	s.schema()
+	s.define("<NEW.id>")
+	s.run(root, "ALTER FLOW shop.f PAUSE")
+	s.run(alice, "INSERT INTO shop.orders (id) VALUES (1), (2)")
+	s.completes(backUpAll)
+	s.run(root, "DROP NAMESPACE shop CASCADE")
+	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe", "2 pending changes resume")
+	s.run(alice, "INSERT INTO shop.orders (id) VALUES (3)")
+	moment := s.text(alice, "SELECT DATE_FORMAT(MAX(_updated), '%Y-%m-%d %H:%i:%s.%f') FROM shop.orders")
+	s.eventually(root, "SELECT NOW(3) > '"+moment+"'", "true")
+	s.completes(backUpAll + " INCREMENTAL")
+	s.run(root, "DROP NAMESPACE shop CASCADE")
+	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe UNTIL '"+moment+"'", "3 pending changes wait")
+	s.eventually(root, runStates, "failed|3")
+	s.run(root, "RETRY FLOW shop.f; ALTER FLOW shop.f RESUME")
+	s.eventually(alice, mailTexts, "1 2 3")
+}
+
 // The backlog is more than an owner may have in memory, so the owner has a position of its own.
 func TestRestore_keepsTheOrderOfABacklog(t *testing.T) {
 	t.Parallel()

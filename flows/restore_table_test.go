@@ -10,7 +10,8 @@ func TestFlow_followsARestoredTable(t *testing.T) {
 	t.Parallel()
 	for _, accident := range []string{"DROP", "TRUNCATE"} {
 		t.Run(accident, func(t *testing.T) {
-			s, alice := withBackups(t, t.TempDir(), "", flows.Options{}), user("alice")
+			folder := t.TempDir()
+			s, alice := withBackups(t, folder, "", flows.Options{}), user("alice")
 			s.schema()
 			s.run(root, `ALTER TABLE shop.orders SET (HISTORY = '1d');
 				CREATE FLOW shop.mail ON INSERT OF shop.orders DO (INSERT INTO shop.mails (about) VALUES (NEW.id));
@@ -28,10 +29,15 @@ func TestFlow_followsARestoredTable(t *testing.T) {
 			s.run(root, accident+" TABLE shop.orders")
 			s.completes("RESTORE TABLE shop.orders FROM STORAGE safe")
 			s.run(alice, "INSERT INTO shop.orders VALUES (2, 1, 'new')")
-			s.run(root, "ALTER FLOW shop.mail RESUME")
-			s.eventually(alice, "SELECT about FROM shop.mails ORDER BY about", "1 2")
-			if got := s.run(root, consume).Rows; len(got) != 1 {
-				t.Errorf("the topic has %v, want only the new order", got)
+			s.completes(backUpAll + " INCREMENTAL")
+			restored := withBackups(t, folder, "", flows.Options{})
+			restored.completes(restoreAll, "1 pending changes")
+			for _, s := range []*server{s, restored} {
+				s.run(root, "ALTER FLOW shop.mail RESUME")
+				s.eventually(alice, "SELECT about FROM shop.mails ORDER BY about", "1 2")
+				if got := s.run(root, consume).Rows; len(got) != 1 {
+					t.Errorf("the topic has %v, want only the new order", got)
+				}
 			}
 		})
 	}

@@ -30,6 +30,8 @@ type restoredRun struct {
 	Written []string `json:"written,omitempty"`
 	// Pending is set if the backup had no document, and the restore made the run from its change.
 	Pending bool `json:"pending,omitempty"`
+	// Labels is set if each of the run's restores brought back the history and its labels.
+	Labels bool `json:"labels,omitempty"`
 }
 
 // RunBuilder returns a function that makes the document of the run which a change in a backup

@@ -159,7 +159,7 @@ func (o changeOrigin) hides(c *feed.Change) bool {
 	return c.Op != row.Update
 }
 
-// queuePending stores the runs of the pending changes, and reports their number.
+// queuePending stores the runs of the pending changes.
 func (s *runSet) queuePending(ctx context.Context) error {
 	if len(s.following) == 0 {
 		return nil
@@ -177,12 +177,10 @@ func (s *runSet) queuePending(ctx context.Context) error {
 		}
 		return from
 	}
-	count, names := 0, make(map[string]bool)
 	queue := func(was *ddl.Table, c *feed.Change) error {
 		for _, f := range byTable[was.FullName()] {
 			r, err := s.pendingRun(f, c, p.shardOf(was, c.Owner))
 			if r != nil {
-				count, names[f.Namespace+"."+f.Name] = count+1, true
 				err = s.put(ctx, r, r)
 			}
 			if err != nil {
@@ -194,7 +192,7 @@ func (s *runSet) queuePending(ctx context.Context) error {
 	if err := s.filled.eachPending(after, queue); err != nil {
 		return err
 	}
-	err := s.eachMark(func(name string, rec row.Record) error {
+	return s.eachMark(func(name string, rec row.Record) error {
 		k := catalog.KeptByName(ident.TableName(strings.TrimPrefix(name, actionPrefix)))
 		if k == nil {
 			return nil
@@ -208,13 +206,15 @@ func (s *runSet) queuePending(ctx context.Context) error {
 		}
 		return queue(c.Table, &c)
 	})
+}
+
+func (s *runSet) notePending() {
 	text := "%d pending changes resume in these flows"
 	if !s.Until.IsZero() {
 		text = "%d pending changes wait as dead letters, so run RETRY FLOW to release them, or " +
 			"REPLAY FLOW ... FROM 'now' to discard them"
 	}
-	s.noteNames(fmt.Sprintf(text, count), slices.Collect(maps.Keys(names)))
-	return err
+	s.noteNames(fmt.Sprintf(text, s.pending), slices.Collect(maps.Keys(s.pendingIn)))
 }
 
 // pendingRun returns the run of a change in a shard, or nil if it needs none.

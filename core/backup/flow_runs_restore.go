@@ -50,12 +50,21 @@ type runHeader struct {
 		Owner   ident.UserID
 		Adopted clock.Seq
 	}
-	Steps    []struct{ Name string }
-	Restored struct {
+	Steps          []struct{ Name string }
+	Step, Attempts int
+	Since          time.Time
+	Restored       struct {
 		ID      string
 		Written []string
 		Pending bool
+		Labels  bool
 	}
+}
+
+// untried reports whether a restore made the run from a pending change, and it has not begun since.
+func (r *runHeader) untried() bool {
+	return r.Restored.Pending && r.State == "queued" && r.Step == 0 && r.Attempts == 0 &&
+		r.Since.IsZero()
 }
 
 // storedRun is the document of a run or of a page in a backup.
@@ -81,6 +90,8 @@ type runSet struct {
 	following    map[int]*pendingFlow // by the old number
 	ended        map[string]bool      // the ids of ended runs after the positions
 	origins      []changeOrigin       // sorted
+	pending      int                  // the number of changes that resume or are held
+	pendingIn    map[string]bool      // the names of their flows
 
 	oldGroups, newGroups map[ident.UserID]clock.Seq // when each was created; see adoption
 	missingGroups        []string
@@ -101,7 +112,8 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) (
 	s := &runSet{flowSet: f, byOldID: byOldID, runs: make(map[string]*storedRun),
 		used: make(map[int]map[int]jsonObject), marks: make(map[string][]stepMark),
 		children: make(map[string]*storedRun), following: make(map[int]*pendingFlow),
-		ended: make(map[string]bool), newGroups: make(map[ident.UserID]clock.Seq),
+		pendingIn: make(map[string]bool),
+		ended:     make(map[string]bool), newGroups: make(map[ident.UserID]clock.Seq),
 		unwritten: make(map[ident.ShardID][]writeset.Write), sizes: make(map[ident.ShardID]int)}
 	if !f.links[0].FlowRuns {
 		f.notef("the full backup was made before release 0.3 or before CLUSTER UPGRADE, so it lacks " +
@@ -362,7 +374,11 @@ func (s *runSet) document(ctx context.Context, r, of *storedRun) (
 	if r.After != "" {
 		doc["after"], _ = s.newID(r.After, r.Event.Owner)
 	}
-	if r.built != nil && r.State == "queued" && !s.Until.IsZero() {
+	held := r.untried() && !s.Until.IsZero()
+	if held || r.built != nil {
+		s.pending, s.pendingIn[fmt.Sprint(doc["name"])] = s.pending+1, true
+	}
+	if held {
 		// It ends before the restore, or ON ACTION 'flow' would report a failure.
 		doc["state"], doc["error"], doc["ended"] = "failed", heldError, s.Now().UTC().Add(-time.Second)
 	}
@@ -371,7 +387,8 @@ func (s *runSet) document(ctx context.Context, r, of *storedRun) (
 	}
 	s.applyMarks(doc, r)
 	doc["restored"] = jsonObject{"id": cmp.Or(of.Restored.ID, of.ID), "at": s.Now().UTC(),
-		"written": slices.Compact(r.Restored.Written), "pending": r.Restored.Pending}
+		"written": slices.Compact(r.Restored.Written), "pending": r.Restored.Pending,
+		"labels": s.filled.history != nil && (r.Restored.ID == "" || r.Restored.Labels)}
 	if child := s.children[r.ID]; child != nil {
 		if err := addChildResult(doc, child); err != nil {
 			return w, 0, err
@@ -417,6 +434,7 @@ func (s *runSet) write(ctx context.Context) error {
 			return err
 		}
 	}
+	s.notePending()
 	s.added[catalog.KeptOpenRuns] = len(s.runs)
 	s.noteNames("warning: the runs of these groups are discarded, because the groups don't exist (to "+
 		"keep them, create the groups and restore again)", s.missingGroups)

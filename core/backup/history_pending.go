@@ -27,15 +27,21 @@ func (a changeSpot) compare(b changeSpot) int {
 		cmp.Compare(a.owner, b.owner))
 }
 
-// eachPending calls do with each owner's changes after a seq, in the order of their seqs. after
-// returns clock.MaxSeq for none. Changes up to historyFrom are missing.
+// eachPending calls do with each owner's changes after a position, in the order of their seqs.
+// position returns clock.MaxSeq for none. Changes up to historyFrom are missing.
 //
 // REQUIRES: restoreHistory has run.
-func (f *filling) eachPending(after func(was *ddl.Table, owner ident.UserID) clock.Seq,
+func (f *filling) eachPending(position func(was *ddl.Table, owner ident.UserID) clock.Seq,
 	do func(was *ddl.Table, c *feed.Change) error,
 ) error {
 	if f.history == nil {
 		return nil
+	}
+	after := func(was *ddl.Table, owner ident.UserID) clock.Seq {
+		if was.Restore != "" { // as in package feed, the history from RESTORE TABLE triggers nothing
+			return max(position(was, owner), was.Since)
+		}
+		return position(was, owner)
 	}
 	tables := make(map[*target]bool)
 	err := f.history.placeChanges(func(was *ddl.Table, owner ident.UserID) clock.Seq {
