@@ -5,24 +5,29 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // Request records and counters are filed as changes of table 0, so that merges and saved packs
 // carry them like rows, and release 0.4 skips them. In place of an owner, a frame of requests has
-// its shard and that shard's layout.
-const requestsKey = "requests %d %d/%d"
+// its shard, that shard's layout, and the seq before which a restore ignores the frame.
+const requestsKey = "requests %d %d/%d %d"
 
 // addValue adds a change that is no row, and is not counted as one.
 func (f *changeFrame) addValue(seq clock.Seq, key, val []byte) error {
@@ -36,6 +41,45 @@ func (t *taking) writeRequests() error {
 	if t.Scope != (Scope{}) {
 		return nil
 	}
+	if err := t.addRequests(0); err != nil || t.From == nil {
+		return err
+	}
+	restoredAt, err := t.firstRestore()
+	if err != nil || restoredAt == 0 {
+		return err
+	}
+	return t.addRequests(restoredAt)
+}
+
+// firstRestore returns when the first restore since the base made a namespace visible, or 0.
+func (t *taking) firstRestore() (_ clock.Seq, err error) {
+	part, changed := t.parts[shardOf{catalog.KeptNamespaces.Table().ID, ident.SystemShard}]
+	if !changed {
+		return 0, nil
+	}
+	changes := table.Table{Part: part}.Changes(t.ctx, t.view, "", t.From[ident.SystemShard])
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	for changes.Next() {
+		if changes.Entry().Op != row.Insert {
+			continue
+		}
+		var n ddl.Namespace
+		_, rec, err := changes.Images()
+		if err == nil {
+			err = catalog.KeptNamespaces.Decode(*rec, &n)
+		}
+		if n.Restore != "" || fault.Is(err, fault.Corruption) { // an erasure has removed the version
+			return changes.Entry().Seq, nil
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	return 0, changes.Err()
+}
+
+// addRequests adds the records since the base. Given the seq of a restore, it adds all records,
+// because the restored ones have their old seqs.
+func (t *taking) addRequests(restoredAt clock.Seq) error {
 	// Steps of flows have write marks, and a record without a statement number only names a writer.
 	fromClient := func(id []byte) bool {
 		return !bytes.Contains(id, []byte("\x00flow/")) && !bytes.Contains(id, []byte("\x00\x00\x00"))
@@ -47,11 +91,11 @@ func (t *taking) writeRequests() error {
 			return err
 		}
 		var after clock.Seq
-		if t.From != nil {
+		if t.From != nil && restoredAt == 0 {
 			after = t.from(s)
 		}
 		f := &changeFrame{taking: t,
-			owner: ident.UserID(fmt.Sprintf(requestsKey, s, layout.Initial, layout.Count))}
+			owner: ident.UserID(fmt.Sprintf(requestsKey, s, layout.Initial, layout.Count, restoredAt))}
 		err = apply.BackUpRequests(t.view, part, after, fromClient, func(key, val []byte) error {
 			if isErased(clock.SeqAt(t.At), key, val[8:]) {
 				return nil
@@ -127,13 +171,14 @@ func (r *restoring) restoreRequests(ctx context.Context) error {
 	err := r.eachFrame(0, wanted, func(b *backup, s *spot, body []byte) error {
 		var old keyspace.Layout
 		var shard ident.ShardID
-		_, err := fmt.Sscanf(string(s.key), requestsKey, &shard, &old.Initial, &old.Count)
+		var restoredAt int64
+		_, err := fmt.Sscanf(string(s.key), requestsKey, &shard, &old.Initial, &old.Count, &restoredAt)
 		if err != nil || old.Initial < 1 || old.Count < old.Initial || old.Count > len(b.To) {
 			return b.damaged("it has requests of an unknown shard")
 		}
 		heirs := heirsOf(shard, old, layout)
 		return b.eachChange(body, func(c *changed) error {
-			if c.seq > r.until || isGone(c.seq, c.pk, c.rec.Payload) {
+			if max(c.seq, clock.Seq(restoredAt)) > r.until || isGone(c.seq, c.pk, c.rec.Payload) {
 				return nil
 			}
 			to := heirs

@@ -157,3 +157,37 @@ func TestRestore_schedulesAndBudgets(t *testing.T) {
 		t.Error(got, err, failed)
 	}
 }
+
+func TestRestore_intoAnEarlierChain(t *testing.T) {
+	t.Parallel()
+	const insert = "INSERT INTO a.t (s) VALUES ('x')"
+	safe, ann := t.TempDir(), user("ann")
+	s := start(t, safe, engine.Options{})
+	s.script(root, countingTable+" WITH (HISTORY = '1d')")
+	s.retry(ann, "r", insert)
+	s.run(ann, insert)
+	past := moment()
+	s.run(ann, "DELETE FROM a.t WHERE id = 2")
+	s.job(backUpAll)
+	for _, kind := range []string{"incremental", "continuous"} {
+		path := " PATH '" + kind + "' "
+		s = start(t, safe, engine.Options{})
+		s.job(backUpAll + path + kind)
+		before := moment()
+		s.job(restoreEverything + " PATH 'backups'")
+		if s.ship(); kind == "incremental" {
+			s.job(backUpAll + path + kind)
+		}
+		s = start(t, safe, engine.Options{})
+		s.job(restoreEverything + path)
+		s.retry(ann, "r", insert)
+		s.expect(ann, insert+" RETURNING id", "3")
+		s.expect(ann, "SELECT id FROM a.t AS OF TIMESTAMP '"+past+"'", "1, 2")
+
+		s = start(t, safe, engine.Options{})
+		s.job(restoreEverything + path + "UNTIL '" + before + "'")
+		s.script(root, countingTable)
+		s.retry(ann, "r", insert)
+		s.expect(ann, "SELECT id FROM a.t", "1")
+	}
+}
