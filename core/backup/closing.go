@@ -7,6 +7,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 )
 
 // Until a full backup is taken, an increment could still save every moment since the previous
@@ -43,6 +45,16 @@ func (b *Backups) closeChain(ctx context.Context, at *place, r *record, all []*e
 	}
 	return fmt.Sprintf("; warning: failed to save the moments since the previous backup (%v)", err),
 		nil
+}
+
+// predatesUpgrade reports whether the chain that ends with last began before CLUSTER UPGRADE. Such
+// a chain never gets history or pending changes, so it is closed, and a full backup follows.
+func (b *Backups) predatesUpgrade(last *About) (bool, error) {
+	if last.FlowPositions || last.Owner != "" {
+		return false, nil
+	}
+	barrier, err := apply.StoredBarrier(b.DB)
+	return upgrade.Release(barrier) >= upgrade.Release05, err
 }
 
 // NeededHistory returns the seq from which the next full or incremental backups need the history,

@@ -320,12 +320,15 @@ func (b *Backups) advance(ctx context.Context, s *series, r *record, force bool)
 			return err
 		}
 	}
+	outdated := false
 	if s.last != nil {
-		err = b.shipPack(ctx, at, s, r)
+		if err = b.shipPack(ctx, at, s, r); err == nil {
+			outdated, err = b.predatesUpgrade(s.last)
+		}
 	}
-	if s.last == nil || fault.Is(err, fault.CursorTooOld) {
+	if s.last == nil || outdated || fault.Is(err, fault.CursorTooOld) {
 		b.Storages.Logger.Warn("a continuous backup can't continue its chain, and starts again with a "+
-			"full copy", "backup", s.id)
+			"full copy", "backup", s.id, "after_upgrade", outdated)
 		s.endMerge()
 		if err = at.turn.take(ctx); err != nil {
 			return err
@@ -342,6 +345,9 @@ func (b *Backups) advance(ctx context.Context, s *series, r *record, force bool)
 func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64) (bool, error) {
 	if time.Since(s.shipped) >= heartbeat || s.mergeDue(b.opts.MergeInterval, 0) {
 		return true, nil
+	}
+	if outdated, err := b.predatesUpgrade(s.last); outdated || err != nil {
+		return outdated, err
 	}
 	// Only a look at other nodes' shards shows whether they have changed.
 	if changes == s.seen && !slices.ContainsFunc(b.allShards(), b.isRemote) {

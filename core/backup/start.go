@@ -185,12 +185,18 @@ func (b *Backups) take(ctx context.Context, at *place, r *record, all []*entry) 
 	t *taking, size int64, note string, err error,
 ) {
 	about := About{ID: r.ID, Kind: r.Kind, Scope: r.Scope}
+	outdated := false
 	if r.Kind == Incremental {
 		base, why, err := b.base(ctx, at, r, all)
+		if base != nil {
+			outdated, err = b.predatesUpgrade(&base.About)
+		}
 		if err != nil {
 			return nil, 0, "", err
 		}
-		if base != nil {
+		if outdated {
+			why = "the last full backup is from before CLUSTER UPGRADE"
+		} else if base != nil {
 			t, size, err := b.write(ctx, at, about, base)
 			if !fault.Is(err, fault.CursorTooOld) {
 				return t, size, "", err
@@ -203,8 +209,9 @@ func (b *Backups) take(ctx context.Context, at *place, r *record, all []*entry) 
 		note = "; it is a full one, because " + why
 	}
 	about.Kind = Full
-	if t, size, err = b.write(ctx, at, about, nil); err == nil && r.Kind == Full {
-		note, err = b.closeChain(ctx, at, r, all)
+	if t, size, err = b.write(ctx, at, about, nil); err == nil && (r.Kind == Full || outdated) {
+		closed, err := b.closeChain(ctx, at, r, all)
+		return t, size, note + closed, err
 	}
 	return t, size, note, err
 }
