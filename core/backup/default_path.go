@@ -31,6 +31,7 @@ type restoreRange struct {
 	scope      Scope
 	from, to   time.Time
 	unreadable bool // the scope is unknown, for example because the backup has another key
+	empty      bool // a listed full backup without tables
 }
 
 // checkDefaultPath refuses a restore without a path if another path has a better restore point.
@@ -56,8 +57,22 @@ func (b *Backups) checkDefaultPath(ctx context.Context, r *Restore) (warning str
 				"(to skip this, add PATH '%s' or --path %[1]s)", DefaultFolder)
 		}
 		ranges = append(ranges, listed...)
+		// A replacement server may have run its nightly backup before the restore.
+		if wholeDatabase && slices.ContainsFunc(listed, func(p restoreRange) bool { return !p.empty }) {
+			ranges = withoutEmpty(ranges)
+		}
 	}
 	return reportBetterPaths(r, closestPoints(ranges, r))
+}
+
+// withoutEmpty removes the ranges of empty backups, including those that come from their records.
+func withoutEmpty(ranges []restoreRange) []restoreRange {
+	empty := slices.DeleteFunc(slices.Clone(ranges), func(p restoreRange) bool { return !p.empty })
+	return slices.DeleteFunc(ranges, func(p restoreRange) bool {
+		return slices.ContainsFunc(empty, func(e restoreRange) bool {
+			return e.folder == p.folder && e.to.Equal(p.to)
+		})
+	})
 }
 
 func (p restoreRange) inDefaultPath() bool { return p.folder == defaultPrefix }
@@ -106,7 +121,7 @@ func (b *Backups) listedRanges(ctx context.Context, r *Restore) (ranges []restor
 			h := e.described()
 			p := restoreRange{folder: folder, from: e.at, to: e.at, unreadable: h == nil}
 			if h != nil {
-				p.scope = h.Scope
+				p.scope, p.empty = h.Scope, e.kind == Full && h.TableSum == 1
 			}
 			if e.prev != nil && (e.series != "" || r.canEndInIncrement(h != nil && h.Exact)) {
 				p.from = e.prev.at

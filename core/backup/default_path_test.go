@@ -132,3 +132,23 @@ func TestShip_asksForANewPath(t *testing.T) {
 		})
 	}
 }
+
+func TestRestore_ignoresAnEmptyReplacement(t *testing.T) {
+	t.Parallel()
+	for lost, empty := range map[string]string{"backups": "second", "second": "backups"} {
+		place := t.TempDir()
+		s := withTable(t, place, backup.Options{})
+		s.insert(1)
+		s.job(backUpAll + " PATH '" + lost + "'")
+		s = start(t, place, engine.Options{})
+		for range 2 {
+			s.job(backUpAll + " PATH '" + empty + "'")
+		}
+		if lost == "second" {
+			s.wantPathRefusal(restoreEverything, lost)
+			continue
+		}
+		s.job(restoreEverything)
+		s.expectIDs("n.t", "1")
+	}
+}
