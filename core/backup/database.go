@@ -212,7 +212,8 @@ func (r *restoring) noteStorages() error {
 			missing = append(missing, fmt.Sprintf("%s (%s)", def.ID, def.URI))
 		}
 	}
-	r.noteNames("these storages are not restored, so create them again", missing)
+	r.noteNames("these storages are not restored, and their locations belong to the old database; "+
+		"if you need them, create them with a new uri", missing)
 	return nil
 }
 

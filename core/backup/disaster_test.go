@@ -130,7 +130,7 @@ func TestRestore_namesWhatIsMissing(t *testing.T) {
 	other := start(t, safe, o)
 	other.script(root, "CREATE USER 'bob' WITH PASSWORD 'another bob'; CREATE GROUP 'room'")
 	other.wantJob("RESTORE DATABASE FROM STORAGE safe", "completed", "1 accounts", "their rows: chat.typing",
-		"create them again: unused (", "the restored rows: bob;", "the restored rows: room;", "exports, jobs")
+		"with a new uri: unused (", "the restored rows: bob;", "the restored rows: room;", "exports, jobs")
 	other.wantRows(root, "SELECT COUNT(*) FROM system.group_members WHERE user_id = 'alice'", "0")
 
 	// On the same server nothing is taken, and a member who has left stays out.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -102,6 +103,9 @@ func (r *Registry) claim(ctx context.Context, b object.Bucket, id ident.StorageI
 		return nil
 	case ok && found.Database != own.Database && hasBackups(ctx, b):
 		return errForeign
+	case ok && found.Database != own.Database && drill.On():
+		return fault.New(fault.InUse, "the location belongs to storage %s of another database; "+
+			"leave it out of the drill, and a restore puts its tables in storage local", found.Storage)
 	case ok && found.Database != own.Database:
 		return fault.New(fault.InUse, "the location belongs to storage %s of another database, "+
 			"%s; use another prefix, or delete %s there if that database no longer exists",
