@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
@@ -30,23 +30,68 @@ func (t *taking) writeGuestKeys() error {
 	return errors.Join(err, t.w.frame(spot{kind: frameGuestKeys}, text))
 }
 
-// isEmpty reports whether the server has no namespace, and no account but root.
-func (b *Backups) isEmpty() (bool, error) {
+func (b *Backups) eachAccount(do func(*ddl.User) error) error {
 	v := b.DB.View()
 	defer v.Release()
-	err := catalog.KeptUsers.EachNamed(b.DB, v,
-		func(_ ident.UserID, name string, _ clock.Seq, _ func(any) error) error {
-			if ident.UserID(name) != system.RootUser {
-				return errEnd
-			}
-			return nil
-		})
+	return catalog.KeptUsers.Each(b.DB, v, func(decode func(any) error) error {
+		var u ddl.User
+		if err := decode(&u); err != nil {
+			return err
+		}
+		return do(&u)
+	})
+}
+
+// isEmpty reports whether the server has no namespace, and no accounts but root and guests.
+func (b *Backups) isEmpty() (bool, error) {
+	if slices.ContainsFunc(b.Catalog.Snapshot().Namespaces(), func(n *ddl.Namespace) bool {
+		return n.Name != system.Namespace
+	}) {
+		return false, nil
+	}
+	err := b.eachAccount(func(u *ddl.User) error {
+		if u.ID != system.RootUser && u.Guest == nil {
+			return errEnd
+		}
+		return nil
+	})
 	if errors.Is(err, errEnd) {
 		return false, nil
 	}
-	return !slices.ContainsFunc(b.Catalog.Snapshot().Namespaces(), func(n *ddl.Namespace) bool {
-		return n.Name != system.Namespace
-	}), err
+	return true, err
+}
+
+// limitToBackup keeps the keys from opening the guests that this server has created itself. It
+// reports whether any guest came from the backup.
+func (r *restoring) limitToBackup(keys []guestkeys.Key) (hasGuests bool, _ error) {
+	docs, err := r.docs(catalog.KeptUsers)
+	if err != nil {
+		return false, err
+	}
+	created := make(map[ident.UserID]time.Time)
+	for _, rec := range docs {
+		var u ddl.User
+		if err := catalog.KeptUsers.Decode(rec, &u); err != nil {
+			return false, err
+		}
+		created[u.ID] = u.Created
+		for i, k := range keys {
+			if u.Guest != nil && k.Restored.IsZero() && u.Created.After(k.Newest) {
+				keys[i].Newest = u.Created
+			}
+		}
+	}
+	err = r.eachAccount(func(u *ddl.User) error {
+		restored := u.Created.Equal(created[u.ID])
+		hasGuests = hasGuests || u.Guest != nil && restored
+		for i, k := range keys {
+			if u.Guest != nil && !restored && !u.Created.After(k.Newest) {
+				keys[i].Except = append(k.Except, u.ID)
+			}
+		}
+		return nil
+	})
+	return hasGuests, err
 }
 
 // restoreGuestKeys lets the restored guests refresh their tokens, or reports why they can't.
@@ -55,14 +100,14 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	if r.Scope != (Scope{}) || ring == nil || r.own {
 		return nil
 	}
-	if has, err := ring.HasGuests(ctx); !has || err != nil {
-		return err
-	}
 	var keys []guestkeys.Key
 	err := r.eachFrame(len(r.links)-1, isKind(frameGuestKeys),
 		func(_ *backup, _ *spot, body []byte) error { return json.Unmarshal(body, &keys) })
 	upgraded, upgradeErr := upgrade.Release05.Active(ctx, r.Tables)
 	if err := errors.Join(err, upgradeErr); err != nil {
+		return err
+	}
+	if hasGuests, err := r.limitToBackup(keys); !hasGuests || err != nil {
 		return err
 	}
 	found := len(keys) > 0
@@ -77,7 +122,7 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	case drill.On():
 		reason = "server.drill is on"
 	case r.w.Params[paramEmpty] == "":
-		reason = "this server already had a namespace, or an account other than root"
+		reason = "this server already had a namespace, or an account other than root and guests"
 	case !upgraded:
 		reason = "CLUSTER UPGRADE has not run"
 	default:

@@ -53,6 +53,9 @@ func (s *server) wantRefresh(who, token string, works bool) {
 func TestRestore_guests(t *testing.T) {
 	t.Parallel()
 	safe, ctx := t.TempDir(), t.Context()
+	f := enginetest.New(t, t.TempDir(), withGuests(testKey, ""))
+	s := &server{f.DB, t}
+	earlyVisitor := s.newGuest()
 	old := start(t, safe, withGuests(testKey, lostSecret))
 	old.job(backUpAll + " CONTINUOUS")
 	guest, loggedOut, revoked, upgraded, locked, erased := old.newGuest(), old.newGuest(), old.newGuest(),
@@ -65,8 +68,7 @@ func TestRestore_guests(t *testing.T) {
 	old.eraseUser(string(erased.User.ID))
 	old.stop()
 
-	f := enginetest.New(t, t.TempDir(), withGuests(testKey, ""))
-	s := &server{f.DB, t}
+	visitor := s.newGuest()
 	s.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+safe+"')")
 	s.wantJob(restoreEverything, "completed", "guests can refresh")
 	s.run(root, fmt.Sprintf("ALTER USER '%s' SET PASSWORD 'a long password'", upgraded.User.ID))
@@ -88,12 +90,13 @@ func TestRestore_guests(t *testing.T) {
 	third.job(restoreEverything + " PATH 'second'")
 	for _, s := range []*server{s, third} {
 		s.wantRefresh("a guest", guest.RefreshToken, true)
+		s.wantRefresh("a visitor", visitor.RefreshToken, true)
 		s.wantRefresh("a newer guest", newer.RefreshToken, true)
 		s.wantRefresh("a guest who claims a role", signed(guest.User.ID, "refresh"), true)
 		s.wantRefresh("an access token", guest.AccessToken, false)
 		s.wantRefresh("an ended login", loggedOut.RefreshToken, false)
 		for i, id := range []any{"root", "ann", "nobody", revoked.User.ID, upgraded.User.ID, locked.User.ID,
-			erased.User.ID, newer.User.ID} {
+			erased.User.ID, newer.User.ID, visitor.User.ID, earlyVisitor.User.ID} {
 			s.wantRefresh(fmt.Sprint("account ", i), signed(id, "refresh"), false)
 		}
 		for _, token := range []string{guest.AccessToken, guest.RefreshToken, signed("root", "access")} {
@@ -155,6 +158,8 @@ func TestRestore_inDrill(t *testing.T) {
 	f := enginetest.New(t, t.TempDir(), o)
 	old := &server{f.DB, t}
 	old.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+safe+"')")
+	cold := "CREATE STORAGE cold TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
+	old.run(root, cold)
 	old.fourUsers()
 	guest := old.newGuest()
 	backup, _ := old.job(backUpAll + " CONTINUOUS")
@@ -169,6 +174,9 @@ func TestRestore_inDrill(t *testing.T) {
 	before := files()
 	defer drill.Begin()()
 	restored := start(t, safe, o)
+	if _, err := restored.Query(t.Context(), root, cold); !strings.Contains(fmt.Sprint(err), "leave it out") {
+		t.Errorf("production's cold storage: %v", err)
+	}
 	restored.wantJob(restoreEverything, "completed", "server.drill is on")
 	restored.wantRefresh("in a drill", guest.RefreshToken, false)
 	f.Open()

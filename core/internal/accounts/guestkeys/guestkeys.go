@@ -30,14 +30,18 @@ type Key struct {
 	Secret   []byte    `json:"secret"`
 	Restored time.Time `json:"restored,omitzero"`
 	Expires  time.Time `json:"expires,omitzero"`
+	// Newest is when the backup's newest guest was created. Except has the guests up to that time
+	// who did not come from the backup; usually there are none.
+	Newest time.Time      `json:"newest,omitzero"`
+	Except []ident.UserID `json:"except,omitempty"`
 }
 
 // Opens reports whether a token signed with the key may be refreshed for an account: a guest
 // who came with the restore, and whose logins were not all ended since. The token's epoch can't
 // show that, because the lost server may have counted further than its backup.
 func (k Key) Opens(u *ddl.User) bool {
-	return u.Guest != nil && u.Role == ident.RoleUser && !u.Created.After(k.Restored) &&
-		(u.Changed == nil || !u.Changed.After(k.Restored))
+	return u.Guest != nil && u.Role == ident.RoleUser && !u.Created.After(k.Newest) &&
+		!slices.Contains(k.Except, u.ID) && (u.Changed == nil || !u.Changed.After(k.Restored))
 }
 
 // DefaultRefreshTTL is the default of auth.refresh_ttl.
@@ -100,7 +104,7 @@ func (r *Ring) IsOwn(k Key) bool {
 func (r *Ring) Restore(ctx context.Context, keys []Key, at time.Time) error {
 	for i, k := range keys {
 		if k.Restored.IsZero() {
-			keys[i] = Key{k.Secret, at, at.Add(cmp.Or(r.RefreshTTL, DefaultRefreshTTL))}
+			keys[i].Restored, keys[i].Expires = at, at.Add(cmp.Or(r.RefreshTTL, DefaultRefreshTTL))
 		}
 	}
 	text, encodeErr := json.Marshal(keys)
