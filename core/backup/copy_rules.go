@@ -38,7 +38,7 @@ func (r *restoring) isolateCopy(t *ddl.Table) {
 		t.Access = ddl.Private
 		return
 	}
-	// A dump has no way to write DBAOnly, so the grants keep users out as well.
+	// CREATE TABLE has no way to say DBAOnly, so the grants keep users out as well.
 	t.DBAOnly, t.Readers, t.Rules = true, ddl.NoReaders, new(ddl.Rules)
 	for _, g := range ddl.Grantees() {
 		for _, p := range ddl.Privileges() {

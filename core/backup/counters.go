@@ -2,13 +2,17 @@ package backup
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -79,6 +83,50 @@ func (f *filling) restoreCounters() error {
 		})
 	})
 	return cmp.Or(err, f.raiseCounters(highest))
+}
+
+// keepCounters raises the counters of next to those of the table that it replaces.
+//
+// REQUIRES: writes to present are paused.
+func (r *restoring) keepCounters(ctx context.Context, present, next *ddl.Table) error {
+	if present.Counter() < 0 || next.Counter() < 0 || present.Kind != next.Kind {
+		return nil
+	}
+	erased, err := r.Erasures.List(ctx)
+	if err != nil {
+		return err
+	}
+	shards := present.ShardsIn(r.DB.Layout())
+	v, err := r.openView(ctx, shards...)
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	f := r.filling(ctx, []*ddl.Table{present}, []*ddl.Table{next})
+	keys, used := prefixed(table.CounterKey("")), make(map[apply.Part]uint64)
+	for _, s := range shards {
+		p, err := restoredPartition(v, present, s)
+		if err != nil {
+			return err
+		}
+		it := v.Scan(p, store.Range{Lo: keys.lo, Hi: keys.hi})
+		for err == nil && it.Next() {
+			if u := ident.UserID(it.Key()[len(keys.lo):]); len(it.Value()) != 8 {
+				err = fault.New(fault.Corruption, "a counter of %s is damaged; drop the table first",
+					present.FullName())
+			} else if !erased.Since(u, r.Clock.Time()) {
+				used[apply.Part{Table: present.ID, Owner: u}] = binary.BigEndian.Uint64(it.Value())
+			}
+			if len(used) == countersAtOnce {
+				err = f.raiseCounters(used)
+				clear(used)
+			}
+		}
+		if err = errors.Join(err, it.Close()); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(remoteshard.CheckLocal(v), f.raiseCounters(used))
 }
 
 const countersAtOnce = 5000

@@ -78,17 +78,25 @@ func (b *Backups) prepareTableRestore(ctx context.Context, r *Restore) (string, 
 	return m.startIncrement(ctx)
 }
 
-// mayReplace refuses to replace a table that has rows, or any table by a copy.
+// mayReplace refuses to replace a table that has rows, or any table by a copy. After a DELETE, it
+// requires UNTIL, because the newest backup may lack rows that the table's history still has.
 func (m *tableMoment) mayReplace(ctx context.Context, t *ddl.Table) error {
 	if m.request.isCopy() {
 		return fault.New(fault.AlreadyExists, "table %s already exists; choose another name after AS",
 			t.FullName())
 	}
-	if found, err := m.hasRecords(ctx, t, false); err != nil || !found {
+	switch found, err := m.hasRecords(ctx, t, false); {
+	case err != nil:
 		return err
+	case found:
+		return fault.New(fault.NotEmpty, "table %s has rows, so it is not replaced; restore a copy with "+
+			"RESTORE TABLE %[1]s AS %[1]s_before, or empty the table first%s", t.FullName(), m.advice())
+	case m.written && m.request.Until.IsZero():
+		return fault.New(fault.InvalidParameter, "table %s was emptied by DELETE, so add UNTIL with a "+
+			"time before that, or keep its history and use INSERT ... SELECT ... AS OF TIMESTAMP%s",
+			t.FullName(), m.advice())
 	}
-	return fault.New(fault.NotEmpty, "table %s has rows, so it is not replaced; restore a copy with "+
-		"RESTORE TABLE %[1]s AS %[1]s_before, or empty the table first%s", t.FullName(), m.advice())
+	return nil
 }
 
 // hasRecords reports whether any owner has a row in t. With deleted, deleted rows count too.
@@ -195,15 +203,21 @@ func (r *restoring) adoptTable(ctx context.Context, m *tableMoment, was *ddl.Tab
 	t := *was
 	if t.Restore, t.RestoredAs = r.w.Params[paramID], r.as; r.isCopy() {
 		r.isolateCopy(&t)
-	} else if r.destination(&r.Restore) != nil {
-		r.notef("it replaces the empty table, and has the columns, indexes and rules of that time")
 	}
 	is, err := r.redefine(nil, []*ddl.Table{&t})
 	if err != nil {
 		return err
 	}
 	r.markCopies(is)
-	adoption := &schema.Adoption{Tables: is, MayReplace: m.mayReplace,
+	adoption := &schema.Adoption{Tables: is,
+		MayReplace: func(ctx context.Context, present *ddl.Table) error {
+			if err := m.mayReplace(ctx, present); err != nil {
+				return err
+			}
+			r.notef("it replaces the empty table and its history, so AS OF no longer shows the " +
+				"changes since then; it has the columns, indexes and rules of that time")
+			return r.keepCounters(ctx, present, is[0])
+		},
 		Fill: func(ctx context.Context) error {
 			f := r.filling(ctx, []*ddl.Table{was}, is)
 			if err := m.includeLastWrites(f); err != nil {

@@ -31,7 +31,7 @@ type tableMoment struct {
 	at       *place
 	lineages []*openLineage // this database's backups there that can still be extended
 	live     *ddl.Table     // nil if the table is missing
-	written  bool           // live has rows, or deleted ones
+	written  bool           // live has rows, or has had some
 
 	removals map[ident.TableID]clock.Seq // by the id that the table had
 	before   clock.Seq                   // the removal to undo, or 0
@@ -204,10 +204,6 @@ func (m *tableMoment) startIncrement(ctx context.Context) (string, error) {
 // open returns the chain of the moment, and the table as it was then.
 func (m *tableMoment) open(ctx context.Context) (c *chain, was *ddl.Table, err error) {
 	r := m.request
-	if r.Until.IsZero() && m.written && len(m.removals) > 0 && !r.isCopy() {
-		return nil, nil, fault.New(fault.InvalidParameter, "table %s was emptied by DELETE, so add "+
-			"UNTIL with a time before that%s", r.tableName(), m.advice())
-	}
 	if m.before == 0 {
 		c, err = m.chain(ctx, r, time.Time{})
 	} else {
@@ -228,6 +224,7 @@ func (m *tableMoment) open(ctx context.Context) (c *chain, was *ddl.Table, err e
 		if m.choose(); m.before != 0 {
 			return m.open(ctx)
 		}
+		m.written = was != nil // any rows that the backup has were deleted, and purged since
 	}
 	switch {
 	case was == nil:

@@ -90,7 +90,10 @@ func TestRestoreTable_namesTheMoment(t *testing.T) {
 	s.wantCount("chat.old", 2)
 	s.wantCode(root, fault.AlreadyExists, "RESTORE TABLE chat.messages AS old FROM STORAGE safe")
 	s.run(root, "DELETE FROM chat.messages")
-	s.wantJob(restoreMessages, "failed", "emptied by DELETE", until)
+	if got := s.wantCode(root, fault.InvalidParameter, restoreMessages); namedUntil(got) != until ||
+		!strings.Contains(got, "emptied by DELETE") {
+		t.Error(got)
+	}
 	s.run(root, "DROP TABLE chat.messages")
 	s.wantJob(restoreMessages, "failed", "had no rows", until)
 	s.job(restoreMessages + until)
@@ -102,6 +105,22 @@ func TestRestoreTable_namesTheMoment(t *testing.T) {
 	s.job("BACKUP DATABASE TO STORAGE safe")
 	s.job(restoreMessages)
 	s.wantCount("chat.messages", 3)
+}
+
+func TestRestoreTable_afterADelete(t *testing.T) {
+	t.Parallel()
+	const restore, insert = "RESTORE TABLE a.t FROM STORAGE safe", "INSERT INTO a.t (s) VALUES ('') RETURNING id"
+	for _, options := range []string{"", " WITH (TYPE = 'SHARED')"} {
+		s := start(t, t.TempDir(), engine.Options{})
+		s.script(root, countingTable+options+"; "+insert)
+		s.job(backUpAll)
+		at := s.run(root, "SELECT CAST(reaches AS CHAR) FROM system.backups").Rows[0][0].Str()
+		s.script(root, insert+"; DELETE FROM a.t")
+		s.wantCode(root, fault.InvalidParameter, restore)
+		s.wantJob(restore+" UNTIL '"+at+"'", "completed", "and its history")
+		s.wantCount("a.t", 1)
+		s.expect(root, insert, "3")
+	}
 }
 
 func TestRestoreTable_keepsAConcurrentWrite(t *testing.T) {
