@@ -68,7 +68,8 @@ type schema struct {
 	strict  bool
 	tables  []*table
 	views   []string
-	text    string // of all definitions, to detect a change
+	copies  []string // restored tables that only a dba can read, which SQL can't create
+	text    string   // of all definitions, to detect a change
 
 	filesHistory string // the option HISTORY of user_files as SQL, or ""
 }
@@ -174,6 +175,10 @@ func (d *dumper) readTable(ctx context.Context, s *schema, name string) error {
 	if err != nil {
 		return err
 	}
+	if created.Rows[0].Has("dba_only") {
+		s.copies = append(s.copies, name)
+		return nil
+	}
 	if t.definition, err = parseDefinition(created.Rows[0].Text(1)); err != nil {
 		return err
 	}
@@ -229,6 +234,9 @@ func (d *dumper) write(ctx context.Context) error {
 	if d.filesHistory != "" {
 		d.note("Left out: HISTORY = %s of user_files. Set it again after the first upload.",
 			d.filesHistory)
+	}
+	for _, name := range d.copies {
+		d.note("Left out: the table %s, because it is a restored copy that only a dba can read.", name)
 	}
 	d.note("AUTO_INCREMENT counters continue after the highest dumped id.")
 	for _, t := range d.tables {

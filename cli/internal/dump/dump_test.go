@@ -191,3 +191,19 @@ func TestWrite_loadsDespiteAwkwardData_system(t *testing.T) {
 		testkit.WantRows(t, loaded.root, query, s.rows(query)...)
 	}
 }
+
+func TestWrite_leavesOutRestoredCopies_system(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.sql("CREATE NAMESPACE app", "CREATE TABLE app.t (id INT PRIMARY KEY)", "INSERT INTO app.ana.t VALUES (1)",
+		"CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	for _, job := range []string{"BACKUP DATABASE TO STORAGE safe", "RESTORE TABLE app.t AS spare FROM STORAGE safe"} {
+		row := s.rows(job)[0]
+		s.sql("WAIT FOR JOB '" + row[len(row)-1] + "'")
+	}
+	s.sql("CREATE VIEW app.b AS SELECT id FROM app.spare", "CREATE VIEW app.a AS SELECT id FROM app.b")
+	if script := s.dumpTo(s, nil); !strings.Contains(script, "Left out: the table spare") {
+		t.Error(script)
+	}
+	testkit.WantRows(t, s.root, "SELECT name FROM system.tables WHERE namespace = 'app'", []string{"t"})
+}

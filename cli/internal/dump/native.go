@@ -168,6 +168,7 @@ func (n *native) createViews(ctx context.Context) error {
 		}
 		texts[name] = rs.Rows[0].Text(1)
 	}
+	leftOut := slices.Clone(n.copies)
 	var create func(name string)
 	create = func(name string) {
 		text, pending := texts[name]
@@ -178,6 +179,13 @@ func (n *native) createViews(ctx context.Context) error {
 		for _, other := range n.views {
 			if _, pending := texts[other]; pending && sqltext.ReadsView(text, other) {
 				create(other)
+			}
+		}
+		for _, other := range leftOut {
+			if sqltext.ReadsView(text, other) {
+				n.note("Left out: the view %s, because it names %s.", name, other)
+				leftOut = append(leftOut, name)
+				return
 			}
 		}
 		n.printf("%s;\n", text)

@@ -122,12 +122,13 @@ func createTable(_ context.Context, c *statement.Call, n *ast.ShowCreateTable) (
 		return nil, fault.New(fault.Unsupported,
 			"system table %s is built in and has no CREATE statement; use DESCRIBE", t.FullName())
 	}
-	return &statement.Answer{
-		Columns: []result.Column{
-			{Name: "table_name", Kind: value.Text}, {Name: "create_table", Kind: value.Text},
-		},
-		Rows: result.Given([][]value.Value{
-			{value.NewText(t.Shown()), value.NewText(ddl.ShowCreate(withStatedOwners(c, t)))},
-		}),
-	}, nil
+	columns := []result.Column{
+		{Name: "table_name", Kind: value.Text}, {Name: "create_table", Kind: value.Text},
+	}
+	row := []value.Value{result.Text(t.Shown()), result.Text(ddl.ShowCreate(withStatedOwners(c, t)))}
+	if t.DBAOnly { // kalam dump looks for this column
+		columns = append(columns, result.Column{Name: "dba_only", Kind: value.Text})
+		row = append(row, result.Text("this is a restored copy; the statement creates an ordinary table"))
+	}
+	return &statement.Answer{Columns: columns, Rows: result.Given([][]value.Value{row})}, nil
 }
