@@ -46,11 +46,17 @@ type dumpLines struct {
 	shell.Lines
 	name, outcome string // for the error
 	inDump        bool
+	started       bool
+	partialHeader bool // the only line so far is the beginning of a header
 }
 
 func (d *dumpLines) ReadLine(prompt string) (string, error) {
 	line, err := d.Lines.ReadLine(prompt)
-	switch text := strings.TrimSpace(line); {
+	text := strings.TrimSpace(line)
+	d.inDump = d.inDump || d.partialHeader && err == io.EOF
+	d.partialHeader = !d.started && len(text) > len("--") && strings.HasPrefix(dump.Header, text)
+	d.started = true
+	switch {
 	case d.inDump && (err == io.EOF || strings.HasSuffix(text, dump.Header)):
 		return "", fault.New(fault.InvalidParameter, "the dump in %s was cut short, as it does not end "+
 			"with %q; %s. Copy or dump it again", d.name, dump.Trailer, d.outcome)

@@ -44,6 +44,8 @@ func TestKalam_runs_repeated_scripts_in_order(t *testing.T) {
 		{[]string{"-f", one, "-f", file("cut.sql", "\ufeff"+cut)}, 1, "", "nothing was loaded"},
 		{[]string{"-f", file("first.sql", cut+"SEL"+cut+end)}, 1, "", "cut short"},
 		{[]string{"-f", file("letter.sql", cut+"SELECT '\xc3")}, 1, "", "cut short"},
+		{[]string{"-f", file("header.sql", cut[:30])}, 1, "", "cut short"},
+		{[]string{"-f", file("empty.sql", ""), "-f", file("title.sql", "-- KalamDB\nSELECT 1")}, 0, "1", ""},
 		{[]string{"-f", dir}, 2, "", dir + " is a directory"},
 		{[]string{"-f", "", "-c", "SELECT 1"}, 0, "1", ""},
 		{[]string{"-f", file("crlf.sql", "SELECT 'a\r\nb';\r\n")}, 0, "4", ""},
