@@ -83,6 +83,9 @@ func TestEngine_PastOfAllOwnersLimits(t *testing.T) {
 		b.Fails(root, fault.ValueOutOfRange, repair+at)
 	}
 	move(5 * time.Second)
+	for _, sql := range []string{repair + "@t", "UPDATE app.*.c SET v = @t"} {
+		connectMySQL(t, b.DB, root).failsWith("session's variables", "SET @t = '2027-01-05 10:00:03'; "+sql)
+	}
 	b.wantJob(root, "completed", "DELETE FROM app.*.c")
 	const count = "SELECT COUNT(*) FROM app.*.c AS OF TIMESTAMP '2027-01-05 10:00:03'"
 	b.Want(root, "1112", count)

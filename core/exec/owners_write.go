@@ -125,6 +125,10 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	}
 	var zone, collation string
 	if s := r.req.MySQL; s != nil {
+		if len(s.Variables) > 0 {
+			return nil, fault.New(fault.Unsupported, "a write for all owners runs as a job, so it "+
+				"cannot read the session's variables; write their values, or use parameters")
+		}
 		zone, collation = s.TimeZone, s.Collation
 	}
 	noted := r.owners
