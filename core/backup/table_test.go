@@ -207,6 +207,9 @@ func TestRestoreTable_onlyADBAReadsTheCopy(t *testing.T) {
 			s.wantCode(id, fault.TableNotFound, "SELECT id FROM chat."+name)
 		}
 		s.wantCode(id, fault.TableNotFound, "SHOW CREATE TABLE chat.old")
+		if text := s.wantCode(id, fault.TableNotFound, "SELECT id FROM chat.oldd"); strings.Contains(text, "chat.old?") {
+			t.Errorf("the error reveals the copy: %s", text)
+		}
 	}
 	s.wantCode(engine.Identity{Caller: "app", Role: ident.RoleService}, fault.TableNotFound,
 		"CREATE POLICY peek ON chat.messages CHECK (id IN (SELECT id FROM old))")

@@ -156,7 +156,7 @@ func (s *Snapshot) Table(ns ident.NamespaceID, name string) (*ddl.Table, error) 
 func (s *Snapshot) Missing(ns ident.NamespaceID, name string) error {
 	var known []ident.TableName
 	for n, t := range s.tables[ns] {
-		if string(n) != name && t.Kind != ddl.SharedTable {
+		if string(n) != name && t.Kind != ddl.SharedTable && !t.DBAOnly {
 			known = append(known, n)
 		}
 	}

@@ -70,7 +70,7 @@ func (b *binder) checkAllOwnersWrite(ch *syntax.Change, w *rel.Write, returning 
 		case t.Def.ID == def.ID && !b.equates(t.Columns[0], isTargetOwner),
 			t.Def.PerUser() && w.Joined && !b.equates(t.Columns[0], func(*expr.Expr) bool { return true }):
 			b.fail(t.Pos, unsupported("the statement could mix the rows of different owners; match them "+
-				"with %s._owner = %s._owner, in a join or a correlated subquery", t.Alias, target.Table.Alias))
+				"by the column _owner in a join or a correlated subquery, as in USING (_owner, id)"))
 		}
 	}
 	return true
