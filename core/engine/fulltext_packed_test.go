@@ -89,7 +89,9 @@ func TestFullText_convertsLargeOwnerInSteps(t *testing.T) {
 	b.succeeds(cmp.Or(b.DB.PackTextIndexes(t.Context()), b.DB.Settler().Convert(t.Context())))
 	b.wantEntries("bob", textindex.Documents, 1)
 
-	b.upgrade()
+	b.Run(root, "CLUSTER UPGRADE")
+	b.Complete("BACKUP DATABASE TO STORAGE safe") // an upgrade ends a chain
+	b.succeeds(b.DB.PackTextIndexes(t.Context()))
 	b.Run(alice, "DELETE FROM chat.notes WHERE id < '0005'; UPDATE chat.notes SET body = 'w40 runs' WHERE id BETWEEN '0015' AND '0025'")
 	const search = "SELECT LEFT(id, 4), MATCH (body) AGAINST ('w1 w40 ru*' IN BOOLEAN MODE) FROM "
 	want := b.Rows(alice, search+"chat.notes")
