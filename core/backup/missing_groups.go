@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
@@ -40,7 +41,8 @@ func (g *groupRows) groups() []ident.GroupID {
 	return slices.Sorted(maps.Keys(g.counts))
 }
 
-// noteMissingGroups warns about the groups that own restored rows but don't exist on this server.
+// noteMissingGroups warns about the groups that own restored rows but don't exist on this server,
+// or were created again.
 func (r *restoring) noteMissingGroups(f *filling) error {
 	owners := f.groupRows.groups()
 	if len(owners) == 0 {
@@ -51,15 +53,19 @@ func (r *restoring) noteMissingGroups(f *filling) error {
 		return err
 	}
 	defer v.Release()
-	var missing []string
+	var missing, newer []string
 	for _, id := range owners {
 		switch g, err := (group.Reader{DB: r.DB}).Find(v, id); {
 		case err != nil:
 			return err
 		case g == nil:
 			missing = append(missing, string(id))
+		case g.Created.After(r.as.Add(time.Millisecond)): // r.as is rounded down
+			newer = append(newer, string(id))
 		}
 	}
+	r.noteNames("warning: these groups were created after the restored moment, and their members "+
+		"can read the rows of the earlier groups with their ids", newer)
 	r.noteNames(fmt.Sprintf("warning: queries and dumps omit the restored rows of groups that don't "+
 		"exist on this server (%d in total); run CREATE GROUP 'id' for each, and add its members",
 		len(missing)), missing)

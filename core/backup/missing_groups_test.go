@@ -30,7 +30,8 @@ func TestRestore_namesMissingGroups(t *testing.T) {
 	other := start(t, place, engine.Options{})
 	other.run(root, "CREATE GROUP 'here'")
 	_, message := other.job("RESTORE NAMESPACE app FROM STORAGE safe")
-	if !strings.HasSuffix(message, "(3 in total); run CREATE GROUP 'id' for each, and add its members: cold, late, room") {
+	if !strings.HasSuffix(message, "(3 in total); run CREATE GROUP 'id' for each, and add its members: cold, late, room") ||
+		!strings.Contains(message, "earlier groups with their ids: here;") {
 		t.Error(message)
 	}
 	other.run(root, "CREATE GROUP 'cold'; CREATE GROUP 'late'; CREATE GROUP 'room'")
@@ -39,7 +40,7 @@ func TestRestore_namesMissingGroups(t *testing.T) {
 	}
 
 	_, message = start(t, place, engine.Options{}).job("RESTORE DATABASE FROM STORAGE safe")
-	if strings.Contains(message, "CREATE GROUP") {
+	if strings.Contains(message, "CREATE GROUP") || strings.Contains(message, "earlier groups") {
 		t.Errorf("a database brings its groups, but the job says %q", message)
 	}
 }
