@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -19,6 +20,19 @@ func TestPositions_ofTopicThatCatchesUp(t *testing.T) {
 		p.advance(1, shardPositions{Seen: ago(0)}, ago(0))
 		if got := p.shards[1].ofTopic(7); got != want {
 			t.Errorf("exact %v: the topic resumes at %v, want %v", exact, got.Time(), want.Time())
+		}
+	}
+}
+
+func TestNoteIfLate(t *testing.T) {
+	for exact, want := range map[bool]string{false: "[7-1-6 (ship)]", true: "[]"} {
+		c := &chain{links: []*backup{{About: About{Exact: exact, To: []clock.Seq{30, 20, 40}}}}}
+		s := &runSet{flowSet: &flowSet{restoring: &restoring{chain: c}}, byOldID: map[int]jsonObject{7: {"name": "ship"}}}
+		s.noteIfLate("7-1-5", 20)
+		s.noteIfLate("7-1-6", 21)
+		s.noteIfLate("8-1-6", 21) // of a flow that is not restored
+		if got := fmt.Sprint(s.lateRuns); got != want {
+			t.Errorf("exact %v: got %s, want %s", exact, got, want)
 		}
 	}
 }
