@@ -205,6 +205,9 @@ func (b *pageBuilder) addSpan(ctx context.Context, out *ownerRows, s keyRange) e
 		rec := rows.Record()
 		if b.req.AsOf != 0 {
 			past, found, err := b.rows.AsOf(b.view, out.Owner, rows.PK(), rec, b.req.AsOf)
+			if err == nil && past.Run != 0 && past.Seq != rec.Seq {
+				past, err = withPastText(b.def, past)
+			}
 			if err != nil {
 				return errors.Join(err, rows.Close())
 			}

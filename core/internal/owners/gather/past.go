@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/internal/records/restored"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -134,4 +135,20 @@ func (h shardHistory) visibility(r *access.Rights, set result.OwnerSet, owner id
 		return result.NoRows, nil
 	}
 	return visible, h.checkOwner(owner)
+}
+
+// withPastText encodes a version from the middle of a streamed text for another node. Its payload
+// has the whole text, which only decoding on this node would shorten.
+func withPastText(def *ddl.Table, rec row.Record) (_ row.Record, err error) {
+	s, ok := def.SchemaOf(rec.Schema)
+	if !ok {
+		return rec, errTableGone("table " + def.FullName())
+	}
+	vals := make([]value.Value, len(s.IDs))
+	if err := s.Decode(rec, vals); err != nil {
+		return rec, err
+	}
+	rec = row.Record{Seq: rec.Seq, Schema: s.Version, Codec: s.Codec, Deleted: rec.Deleted}
+	rec.Payload, err = s.Encode(vals)
+	return rec, err
 }

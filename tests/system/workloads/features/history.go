@@ -130,10 +130,15 @@ func (h *historyTest) last() {
 }
 
 func (h *historyTest) checkPastOfAllOwners(dba *actor) {
-	if len(h.past) == 0 || !h.root.env.Upgraded() {
+	if len(h.past) > 0 {
+		h.checkAllOwners(dba, h.past[h.random(len(h.past))])
+	}
+}
+
+func (h *historyTest) checkAllOwners(dba *actor, p pastRows) {
+	if !h.root.env.Upgraded() {
 		return
 	}
-	p := h.past[h.random(len(h.past))]
 	var want []string
 	for i := 0; i < len(h.tables); i += 2 { // the notes, in the order of their owners
 		if rows := p.rows.in(h.tables[i]); rows != "" {
@@ -253,6 +258,9 @@ func (h *historyTest) stream(p protocol, turn *labelledTurn, key rowKey) {
 			key.table, piece, key.id), []rowChange{{key, h.rows[key], h.rows[key] + piece}})
 		h.rows[key] += piece
 		h.markPast(h.ana, turn.label)
+	}
+	for _, during := range h.past[max(len(h.past)-4, 0):] {
+		h.checkAllOwners(h.root, during)
 	}
 	h.apply(turn, false, rowChange{key, start, h.rows[key]})
 }
