@@ -33,8 +33,10 @@ func TestKalam_restore_saysWhatIsLeftOut(t *testing.T) {
 	k.want(0, "full backup", "", "", "backup", "safe", "--url", first.URL)
 
 	testkit.Must(t, second.Root(), storage)
-	k.want(0, "topics are restored without their dead letters and messages", "", "",
+	k.want(0, "with 1 messages pending; left out: ", "", "",
 		"restore", "safe", "--url", second.URL)
+	inFlight(second, "1")
+	testkit.Must(t, second.Root(), "ACK chat.news GROUP 'w' UPTO OFFSET 0")
 	inFlight(second, "0")
 
 	// The consumer group continues with the next message.

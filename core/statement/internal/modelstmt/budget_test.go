@@ -213,7 +213,7 @@ func TestBudget_isRemoved(t *testing.T) {
 	})
 }
 
-func TestBudget_isNotBackedUp(t *testing.T) {
+func TestBudget_isRestored(t *testing.T) {
 	t.Parallel()
 	f := openGranted(t, engine.Options{CredentialsKey: strings.Repeat("k", 32), Models: engine.ModelOptions{CallsPerHour: 1}})
 	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
@@ -226,5 +226,7 @@ func TestBudget_isNotBackedUp(t *testing.T) {
 	next := enginetest.New(t, t.TempDir(), f.Opts)
 	next.Run(root, storage)
 	next.Complete("RESTORE DATABASE FROM STORAGE safe PATH 'backups'")
-	next.Run(alice, usesModel)
+	if _, err := next.DB.Query(t.Context(), alice, usesModel); !fault.Is(err, fault.RateLimitExceeded) {
+		t.Errorf("a call beyond the restored budget: %v", err)
+	}
 }
