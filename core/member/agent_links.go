@@ -10,9 +10,16 @@ import "github.com/kalamdb/kalamdb-go/commons/ident"
 // also disagree for a moment whenever one of them stops or starts.
 const brokenLinkLooks = 10
 
+// takeOverLooks is the number of looks for which a node must be the best choice for a shard. Nodes
+// learn of healed links one greeting at a time, and one with old news must not take a shard back.
+const takeOverLooks = 5
+
 type brokenLinks struct {
 	byNode map[ident.NodeID]int
 	looks  int // consecutive ones that have found any
+
+	// For how many looks in a row this node was the best choice, at this look and the one before.
+	bestFor, wasBestFor map[ident.ShardID]int
 }
 
 func (a *Agent) checkLinks() {
@@ -20,6 +27,7 @@ func (a *Agent) checkLinks() {
 		return
 	}
 	a.broken.byNode = a.routes.BrokenLinks()
+	a.broken.bestFor, a.broken.wasBestFor = make(map[ident.ShardID]int), a.broken.bestFor
 	if a.broken.looks++; len(a.broken.byNode) == 0 {
 		a.broken.looks = 0
 	}
@@ -41,5 +49,8 @@ func (a *Agent) shouldLead(s *Shard) bool {
 			best = n
 		}
 	}
-	return best == me && a.broken.looks >= brokenLinkLooks
+	if best == me {
+		a.broken.bestFor[s.ID] = a.broken.wasBestFor[s.ID] + 1
+	}
+	return a.broken.bestFor[s.ID] >= takeOverLooks && a.broken.looks >= brokenLinkLooks
 }
