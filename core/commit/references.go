@@ -160,7 +160,8 @@ func (w *Writer) hold(
 	}
 	// The errors in this file quote no id, because the caller may lack SELECT on its source.
 	missing := fault.New(fault.FileNotFound, "column %s must hold a file id, but its value is not "+
-		"the id of a file owned by %s; upload the file first, and use its id from %s.%s",
+		"the id of a file owned by %s; upload the file first, and use its id from %s.%s, or use "+
+		"NULL for a file that was deleted",
 		c.Name, detail.Owner(one.User),
 		one.Table.Namespace, ddl.FilesTable)
 	t, err := w.Catalog.Snapshot().Table(one.Table.Namespace, string(ddl.FilesTable))
