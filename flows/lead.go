@@ -159,6 +159,9 @@ func (sh *shard) write(writes ...writeset.Write) (clock.Seq, error) {
 
 // writeOrRedo is write, but returns errRedo for a conflict that resolve has dealt with.
 func (sh *shard) writeOrRedo(writes []writeset.Write, resolve func() bool) (clock.Seq, error) {
+	if err := sh.Wiring.Pauses.Wait(sh.ctx); err != nil {
+		return 0, err
+	}
 	release, err := sh.admitWrite(writes)
 	if err != nil {
 		return 0, err

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"errors"
 	"hash/fnv"
 	"slices"
@@ -37,9 +36,6 @@ type shardPositions struct {
 		Read   clock.Seq
 		Owners map[uint32]clock.Seq
 	}
-	// Earlier is the version from markSlack before a cluster's backup, if that is another one. The
-	// backup may have read a topic's shard before the messages of the later positions arrived there.
-	Earlier *shardPositions `json:",omitempty"`
 }
 
 // ofTopic returns the seq after which a topic may not have been fed the shard's changes.
@@ -48,23 +44,19 @@ func (p shardPositions) ofTopic(id int) clock.Seq {
 	if !behind {
 		at = p.Seen
 	}
-	if p.Earlier != nil {
-		at = min(at, p.Earlier.ofTopic(id))
-	}
 	return at
 }
 
 // positions has the positions in all shards of the database that made a backup.
 type positions struct {
 	at     time.Time
-	exact  bool // see About.Exact
 	layout keyspace.Layout
 	births map[ident.ShardID]clock.Seq
 	shards map[ident.ShardID]shardPositions
 }
 
 func newPositions(a *About, at time.Time) *positions {
-	return &positions{at, a.Exact,
+	return &positions{at,
 		keyspace.Layout{Initial: int(a.sharedShard()) - 1, Count: len(a.To) - 2},
 		a.Births, make(map[ident.ShardID]shardPositions)}
 }
@@ -83,22 +75,6 @@ func (p *positions) origin(s ident.ShardID, seq clock.Seq) ident.ShardID {
 		s, _ = p.layout.Parent(s)
 	}
 	return s
-}
-
-// settledUpTo returns the seq up to which stored positions have their effects in all shards.
-func (p *positions) settledUpTo() clock.Seq {
-	if p.exact {
-		return clock.MaxSeq
-	}
-	return clock.SeqAt(p.at.Add(-markSlack))
-}
-
-// advance replaces the positions of a shard by a version that was stored at a seq.
-func (p *positions) advance(s ident.ShardID, next shardPositions, seq clock.Seq) {
-	if last := p.shards[s]; seq > p.settledUpTo() {
-		next.Earlier = cmp.Or(last.Earlier, &last)
-	}
-	p.shards[s] = next
 }
 
 // ofFlow returns the seq after which the changes of a shard may lack their runs.
@@ -173,34 +149,10 @@ func (t *taking) surveyPositions(base *About) error {
 			if _, err := catalog.KeptCursors.On(s).Get(t.DB, t.view, positionsName, &stored); err != nil {
 				return err
 			}
-			if stored.Earlier, err = t.earlierPositions(s); err != nil {
-				return err
-			}
 			t.positions.shards[s] = stored
 		}
 	}
 	return nil
-}
-
-// earlierPositions returns shardPositions.Earlier for a full backup.
-func (t *taking) earlierPositions(s ident.ShardID) (earlier *shardPositions, err error) {
-	p, ok := t.view.Partition(catalog.KeptCursors.Table().Partition(s))
-	if !ok {
-		return nil, nil
-	}
-	changes := table.Table{Part: p}.Changes(t.ctx, t.view, "", t.positions.settledUpTo())
-	defer func() { err = errors.Join(err, changes.Close()) }()
-	for changes.Next() {
-		if nameOf(string(changes.Entry().PK)) != positionsName {
-			continue
-		}
-		before, _, err := changes.Images()
-		if earlier = new(shardPositions); before != nil && err == nil {
-			err = catalog.KeptCursors.Decode(*before, earlier)
-		}
-		return earlier, err
-	}
-	return nil, nil
 }
 
 // pendingFrom returns the seq after which a flow or topic may need the changes of a table in a
@@ -278,7 +230,7 @@ func (c *chain) positions() (*positions, error) {
 		err = errors.Join(err, catalog.KeptRuns.Decode(rec, &stored))
 		for _, s := range p.layout.All() { // a later split has copied them
 			if ancestor(p.layout, s, ident.ShardID(stored.Shards-1)) == ident.ShardID(n) {
-				p.advance(s, stored, rec.Seq)
+				p.shards[s] = stored
 			}
 		}
 		return err

@@ -95,7 +95,6 @@ type runSet struct {
 
 	oldGroups, newGroups map[ident.UserID]clock.Seq // when each was created; see adoption
 	missingGroups        []string
-	lateRuns             []string // see noteIfLate
 
 	unwritten map[ident.ShardID][]writeset.Write
 	sizes     map[ident.ShardID]int
@@ -195,7 +194,6 @@ func (s *runSet) readOpen() error {
 			s.pages = append(s.pages, r)
 		case s.admit(r):
 			s.runs[r.ID] = r
-			s.noteIfLate(r.ID, rec.Seq)
 		}
 	}
 	return nil
@@ -266,8 +264,7 @@ func (s *runSet) addProgress(name string, rec row.Record) error {
 	unfinished := func(id string) bool {
 		return s.runs[id] != nil || s.mayBePending(id) && !s.ended[id]
 	}
-	if id, ok := endedRun(name); ok {
-		s.noteIfLate(id, rec.Seq)
+	if _, ok := endedRun(name); ok {
 		child := &storedRun{rec: rec}
 		err := catalog.KeptRuns.Decode(rec, &child.runHeader)
 		last := s.children[child.Parent]
@@ -290,26 +287,6 @@ func (s *runSet) addProgress(name string, rec row.Record) error {
 	err := catalog.KeptRuns.Decode(rec, doc)
 	s.marks[id] = append(s.marks[id], mark)
 	return err
-}
-
-// noteIfLate names a run whose document may account for a write that the backup lacks, because that
-// write's shard was read earlier. A write has a lower seq than the document that follows it.
-func (s *runSet) noteIfLate(id string, stored clock.Seq) {
-	if r, _ := parseRunID(id); s.byOldID[r.flow] != nil && stored > s.completeUpTo() {
-		s.lateRuns = append(s.lateRuns, fmt.Sprintf("%s (%v)", id, s.byOldID[r.flow]["name"]))
-	}
-}
-
-// completeUpTo returns the seq up to which the chain has the restored changes of every shard.
-func (c *chain) completeUpTo() clock.Seq {
-	switch last := c.last(); {
-	case last.Exact:
-		return clock.MaxSeq
-	case last.lastShipment != 0: // a merge has only the highest seq of each shipment
-		return clock.SeqAt(c.as.Add(-time.Second))
-	default:
-		return slices.Min(last.To)
-	}
 }
 
 // applyMarks notes the steps whose writes are restored, and stores the rows that they returned,
@@ -458,8 +435,6 @@ func (s *runSet) write(ctx context.Context) error {
 		}
 	}
 	s.notePending()
-	s.noteNames("warning: these runs were stored while the backup was reading the cluster's shards, "+
-		"so check their last writes to SHARED tables or other owners", s.lateRuns)
 	s.added[catalog.KeptOpenRuns] = len(s.runs)
 	s.noteNames("warning: the runs of these groups are discarded, because the groups don't exist (to "+
 		"keep them, create the groups and restore again)", s.missingGroups)

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -126,7 +127,7 @@ func (b *Backups) cut(ctx context.Context, scope Scope) (*store.View, error) {
 		if err != nil {
 			return nil, err
 		}
-		v, err := b.openAll(ctx)
+		v, held, err := b.openPaused(ctx, scope)
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +136,7 @@ func (b *Backups) cut(ctx context.Context, scope Scope) (*store.View, error) {
 			look = b.Machine.Look(layout.All()...)
 		}
 		ok, err := b.isConsistent(ctx, v, look, scope, before)
-		if ok && err == nil {
+		if ok && held && err == nil {
 			return v, nil
 		}
 		v.Release()
@@ -143,13 +144,31 @@ func (b *Backups) cut(ctx context.Context, scope Scope) (*store.View, error) {
 			return nil, err
 		}
 		if time.Now().After(deadline) {
-			return nil, fault.New(fault.TransactionConflict, "for %s, a schema change or a transaction "+
-				"across shards was always in progress, so the backup could not begin; try again", cutTime)
+			return nil, fault.New(fault.TransactionConflict, "for %s, a schema change, an election or a "+
+				"transaction across shards was always in progress, or the nodes were too slow, so the "+
+				"backup could not begin; try again", cutTime)
 		}
 		if err := retry.Sleep(ctx, cutPause.Delay(attempt)); err != nil {
 			return nil, fault.From(err)
 		}
 	}
+}
+
+// openPaused is openAll while flows and topics wait. held is false if some may not have waited.
+func (b *Backups) openPaused(ctx context.Context, scope Scope) (
+	v *store.View, held bool, err error,
+) {
+	pauses, layout := b.Wiring.FlowPauses, b.DB.Layout()
+	if active, err := upgrade.Release05.Active(ctx, b.Tables); err != nil {
+		return nil, false, err
+	} else if !active || scope.Owner != "" { // the backup has no positions
+		pauses = nil
+	}
+	held, err = pauses.During(ctx, layout.All(), func() (err error) {
+		v, err = b.openAll(ctx)
+		return err
+	})
+	return v, err == nil && held && v.Layout() == layout, err
 }
 
 type tableSet = map[ident.TableID]*ddl.Table

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/split"
 	"github.com/kalamdb/kalamdb-go/core/member"
@@ -47,6 +48,9 @@ func (e *Engine) openNodes(context.Context) error {
 	}
 	e.nodes = remote.NewNodes(o)
 	e.closers = append(e.closers, e.nodes.Close)
+	if e.InCluster() {
+		e.flowPauses = flowpause.New(e.nodes, e.log)
+	}
 	e.askFlows = remote.New(e.nodes, "flows", e.serveFlows)
 	e.askTopics = remote.New(e.nodes, "topics", e.serveTopics)
 	e.tables.Log = replica.Roomy(e.log, e.room.Admit)

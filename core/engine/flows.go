@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
 	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -31,11 +32,12 @@ import (
 
 // flowServices connect the engine to flows and topics.
 type flowServices struct {
-	flows     atomic.Pointer[flows.Flows] // nil for none
-	flowsOpen chan struct{}               // closed once flows is set for good
-	observer  atomic.Pointer[publisher]   // see Host.Wiring.ObserveCommits
-	askFlows  *remote.Func[json.RawMessage, json.RawMessage]
-	askTopics *remote.Func[json.RawMessage, json.RawMessage]
+	flows      atomic.Pointer[flows.Flows] // nil for none
+	flowsOpen  chan struct{}               // closed once flows is set for good
+	observer   atomic.Pointer[publisher]   // see Host.Wiring.ObserveCommits
+	flowPauses *flowpause.Pauses           // nil for a single server
+	askFlows   *remote.Func[json.RawMessage, json.RawMessage]
+	askTopics  *remote.Func[json.RawMessage, json.RawMessage]
 }
 
 // Flows returns the service that runs flows, or nil if Options.Flows is not set.
@@ -134,11 +136,12 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		RequireUpgrade: func(string) error { return nil },
 		Tables:         e.tables, Catalog: e.catalog, Accounts: e.accounts, Gen: e.gen, Checks: e.sql,
 		Feed: &feed.Reader{DB: e.db, Machine: e.machine, Catalog: e.catalog, Cold: e.cold},
-		Run:  e.route.Run, Leads: e.Leads, Charge: e.limits.Charge, Scheduler: e.hub.Scheduler(),
+		Run:  e.runForFlow, Leads: e.Leads, Charge: e.limits.Charge, Scheduler: e.hub.Scheduler(),
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List, PushStore: e.push, Models: e.models,
 		Wiring: wiring.Flows{
+			Pauses:         e.flowPauses,
 			AskAllFlows:    e.askAllFlows,
 			ObserveCommits: func(p publisher) { e.observer.Store(&p) },
 		},
@@ -154,6 +157,14 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 	}
 	e.flows.Store(&f)
 	return nil
+}
+
+// runForFlow is Host.Run.
+func (e *Engine) runForFlow(ctx context.Context, id Identity, req Request, sink Sink) error {
+	if err := e.flowPauses.Wait(ctx); err != nil {
+		return err
+	}
+	return e.route.Run(ctx, id, req, sink)
 }
 
 // flowService returns Flows for jobs, which can start before the flows have been opened.

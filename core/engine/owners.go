@@ -77,7 +77,8 @@ func (e *Engine) openOwners(context.Context) error {
 		Follow: e.follow, Run: e.route.Run, Erasures: e.erasures, Violates: e.sql.Violates,
 		Alone: !e.InCluster(), Database: e.storages.Database(), Release: e.opts.Release,
 		Now: e.opts.Now, ComputeGenerated: e.sql.ComputeGenerated,
-		Remote: e.remote.Load(), Wiring: wiring.Backups{GuestKeys: e.guestKeys},
+		Remote: e.remote.Load(),
+		Wiring: wiring.Backups{GuestKeys: e.guestKeys, FlowPauses: e.flowPauses},
 	}, e.opts.Backups)
 	e.addTasks(e.owners.Entries()...)
 	e.addTasks(e.backups.Entries()...)

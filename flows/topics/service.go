@@ -285,6 +285,9 @@ func (s *Service) answer(ctx context.Context, on ident.ShardID, r *request) (
 		a.Rows, err = s.listHere(on, r.List)
 		return a, err
 	}
+	if err := s.Wiring.Pauses.Wait(ctx); err != nil {
+		return a, err
+	}
 	p, err := s.partition(ctx, on, place{r.Topic, r.Partition})
 	if err != nil {
 		return a, err

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -50,10 +51,14 @@ type Flows struct {
 	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
 	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
 	AskAllFlows func(ctx context.Context, args json.RawMessage) error
+	// Pauses must be waited for before progress is stored. Host.Run does so itself.
+	Pauses *flowpause.Pauses
 }
 
 // Backups has the services of backups and restores.
 type Backups struct {
 	// GuestKeys lets guests return after a restore.
 	GuestKeys *guestkeys.Ring
+	// FlowPauses is nil for a single server.
+	FlowPauses *flowpause.Pauses
 }
