@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -199,6 +200,27 @@ func TestS3_goesSilent_packages(t *testing.T) {
 	})
 	f.DB.ProbeStorages(t.Context())
 	f.Want(root, "", "SELECT id FROM system.storages WHERE status = 'failing'")
+}
+
+// Otherwise, only some of them would know of an outage.
+func TestS3_firstCallersShareABucket_packages(t *testing.T) {
+	t.Parallel()
+	f := newBucketFixture(t, 1, 0)
+	for range 10 {
+		f.restart()
+		var buckets [16]object.Bucket
+		var errs [len(buckets)]error
+		var wg sync.WaitGroup
+		for i := range buckets {
+			wg.Go(func() { buckets[i], errs[i] = f.DB.Backups().Storages.Bucket(t.Context(), "safe") })
+		}
+		wg.Wait()
+		for i, b := range buckets {
+			if errs[i] != nil || b != buckets[0] {
+				t.Fatalf("caller %d got another bucket; error: %v", i, errs[i])
+			}
+		}
+	}
 }
 
 func TestS3_oneFileGoesSilent_packages(t *testing.T) {

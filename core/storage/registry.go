@@ -192,8 +192,10 @@ func (r *Registry) open(ctx context.Context, id ident.StorageID) (*opened, error
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	old := r.opened[id]
-	if old != nil {
+	if old := r.opened[id]; old != nil {
+		if old.seq == seq { // another caller was faster, and all must share its record of outages
+			fresh, old = old, fresh
+		}
 		r.retired = append(r.retired, old.bucket)
 	}
 	r.opened[id] = fresh
