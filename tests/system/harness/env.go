@@ -81,7 +81,9 @@ type Env struct {
 func Start(ctx context.Context, config Config, s Scenario, settings []string) (*Env, error) {
 	e := &Env{Scenario: s, config: config, settings: settings, stopping: make(chan struct{}),
 		HTTP: &http.Client{Timeout: 2 * Patience,
-			Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}}}
+			// The server closes a connection after two idle minutes, maybe just as a request is sent.
+			Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true,
+				IdleConnTimeout: time.Minute}}}
 	e.upgraded.Store(!s.Has(Release))
 	e.members.Store(new([]*Node))
 	var err error
