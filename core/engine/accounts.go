@@ -119,6 +119,7 @@ func (e *Engine) openSignup(ctx context.Context) error {
 		Tables: e.tables, Accounts: e.accounts, Catalog: e.catalog, Groups: e.groups, Nodes: e.nodes,
 		Auth: e.auth, Audit: e.audit, Secrets: append([]string{secret}, e.opts.FormerJWTSecrets...),
 		Logger: e.opts.Logger, Leads: func() bool { return e.Leads(ident.SystemShard) },
+		CatchUp: func(ctx context.Context) error { return e.exec.Reader.CatchUpTo(ctx, 0) },
 	}, e.opts.Signup)
 	if err != nil {
 		return err

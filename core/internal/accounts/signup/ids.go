@@ -114,6 +114,9 @@ func (s *Service) checkOwners(ctx context.Context, id ident.UserID) error {
 func (s *Service) findOwnerHere(
 	ctx context.Context, shard ident.ShardID, id string, emit func(bool) error,
 ) error {
+	if err := s.parts.CatchUp(ctx); err != nil { // a shard can have rows of a table before that
+		return err
+	}
 	db, names := s.parts.Tables.DB, spellingsOf(id)
 	v := db.View()
 	defer v.Release()

@@ -61,8 +61,8 @@ type replicaSearch struct {
 	Shards []ident.ShardID `json:"shards"`
 }
 
-// searchReplicas is findOwnerHere without a barrier. It emits the shards that it has searched, and
-// fails with ALREADY_EXISTS if one has a spelling of the id.
+// searchReplicas is findOwnerHere without the shard's barrier. It emits the shards that it has
+// searched, and fails with ALREADY_EXISTS if one has a spelling of the id.
 func (s *Service) searchReplicas(
 	ctx context.Context, _ ident.ShardID, search replicaSearch, emit func(ident.ShardID) error,
 ) error {

@@ -84,6 +84,8 @@ type Parts struct {
 	OAuth    *oauth.Service
 	// Call runs the procedure of Options.OnSignIn.
 	Call func(ctx context.Context, call *webhook.Call, remote string) error
+	// CatchUp waits until Catalog has all acknowledged tables.
+	CatchUp func(context.Context) error
 	// EndLiveQueries ends a user's live queries on all nodes.
 	EndLiveQueries func(context.Context, ident.UserID)
 	// Secrets verify tokens. The first one also signs them.
