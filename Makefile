@@ -236,8 +236,9 @@ verify-vet:
 fix-vet:
 	go fix $(PKGS)
 
+# These tests read the source of other modules, which the cache of go test does not watch.
 verify-lint:
-	go test -vet=off -count=1 ./internal/lint/...
+	go test -vet=off -count=1 ./internal/lint/... ./internal/privacy/phrase
 fix-lint:
 	@echo "fix these violations of the house rules by hand:"
 	@go test -count=1 ./internal/lint/... || true

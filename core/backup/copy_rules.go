@@ -32,8 +32,9 @@ func (r *restoring) markCopies(tables []*ddl.Table) {
 func (r *restoring) isolateCopy(t *ddl.Table) {
 	t.Name, t.Label, t.CreatedAs, t.ForeignKeys = r.AsTable, "", nil, nil
 	t.Retain, t.RetainBy = 0, 0
+	namespace := r.As
 	r.notef("only a dba can read the copy %s.%s, which has no policies, foreign keys or RETAIN",
-		r.As, t.Name)
+		namespace, t.Name)
 	if t.Kind == ddl.SharedTable {
 		t.Access = ddl.Private
 		return
