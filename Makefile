@@ -462,11 +462,12 @@ release: ## make release VERSION=v0.2.0 prints the commit and tags of a release;
 test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
 	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m $(call select,./tests/release/tagrelease,,fromNothing)
 
-test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules ## run the end-to-end tests that neither stop nor configure their server, the team chat and the public app on six nodes behind a round-robin proxy
+test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules console/node_modules ## run the end-to-end tests that neither stop nor configure their server, the team chat, the console's costs and the public app on six nodes behind a round-robin proxy
 	go build -o $(BIN)/six/kalamdb-server ./tests/system/sixnodes && cp $(BIN)/kalam $(BIN)/six/
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- \
 	    $(call gotest,six-nodes) -count=1 -timeout 1h $(call select,./tests/e2e,,_packages$$)
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
+	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node ../sdk/typescript/test/run.mjs test/costs.test.mjs
 	cd tests/clients/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test journey.test.mjs
 

@@ -1124,6 +1124,32 @@ paths:
             application/json: {schema: {$ref: "#/components/schemas/DoctorReport"}}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/api/profile:
+    get:
+      operationId: takeProfile
+      tags: [monitoring]
+      summary: Take a profile of this node
+      description: For the role `dba`. While a node takes one profile, it refuses another with `IN_USE`.
+      parameters:
+        - name: kind
+          in: query
+          schema: {type: string, enum: [cpu, heap, goroutine], default: cpu}
+        - name: seconds
+          in: query
+          description: The duration of a CPU profile.
+          schema: {type: integer, minimum: 1, maximum: 60, default: 10}
+      responses:
+        "200":
+          description: The profile, for `go tool pprof`.
+          headers:
+            Content-Disposition:
+              description: A file name with the kind and the node, such as `cpu-node3.pprof`.
+              required: true
+              schema: {type: string}
+          content:
+            application/octet-stream: {schema: {$ref: "#/components/schemas/Binary"}}
+        default: {$ref: "#/components/responses/Error"}
+
   /metrics:
     get:
       operationId: getMetrics

@@ -46,6 +46,7 @@ var checks = []struct {
 	{"sign-in", signInProcedure},
 	{"mail", mail},
 	{"slow statements", slow},
+	{"rows read", rowsRead},
 }
 
 func alarms(_ context.Context, s *Server) (found []Finding, err error) {

@@ -154,6 +154,7 @@ type API struct {
 	statements http.HandlerFunc
 	files      http.HandlerFunc
 	counted    []*route
+	profiling  atomic.Bool
 	stop       sync.Once
 	stopping   chan struct{} // closed by Stopping
 }
@@ -258,6 +259,7 @@ func (a *API) routes() {
 	a.route(wire.PathCluster, map[string]endpoint{http.MethodGet: byAddress(a.cluster)})
 	a.route(wire.PathMetrics, map[string]endpoint{http.MethodGet: a.metrics})
 	a.route(pathDoctor, map[string]endpoint{http.MethodGet: a.doctor})
+	a.route(pathProfile, map[string]endpoint{http.MethodGet: a.profile})
 	for _, path := range []string{wire.PathHealth, wire.PathLive, wire.PathReady} {
 		a.mux.HandleFunc(path, a.count(path, a.healthcheck))
 	}

@@ -56,7 +56,7 @@ func TestKalam_doctor(t *testing.T) {
 	testkit.Must(t, root, "CREATE USER 'm' WITH PASSWORD 'a-good-password' ROLE monitor")
 	k = newKalam(t, "KALAM_PASSWORD=a-good-password")
 	k.want(0, "hint    files, backups, storages, newest rows, jobs, flows, models, old definitions, settings, strangers, "+
-		"sign-in, slow statements: Not checked",
+		"sign-in, slow statements, rows read: Not checked",
 		"", "", "doctor", "--url", s.URL, "-u", "m")
 	testkit.Must(t, root, "CREATE USER 'u' WITH PASSWORD 'a-good-password'")
 	k.want(1, "", "needs the role dba or monitor", "", "doctor", "--url", s.URL, "-u", "u")

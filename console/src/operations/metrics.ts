@@ -8,14 +8,14 @@ export interface Reading {
   durations: Map<number, number>;
 }
 
-/** The kinds of statements that wait on purpose, and would hide the latency of the others. */
-const waiting = /kind="(CONSUME|WAIT FOR JOB)"/;
+/** The kinds of statements that wait on purpose or are not requests, and would hide the latency of the others. */
+const ignoredKinds = /kind="(CONSUME|WAIT FOR JOB|LIVE QUERY|PROCEDURE STEP)"/;
 
 export function parseMetrics(text: string, at: number): Reading {
   const reading: Reading = { at, totals: new Map(), durations: new Map() };
   for (const [, name = "", labels = "", value] of text.matchAll(/^kalamdb_(\w+)(\{.*\})? (\S+)$/gm)) {
     reading.totals.set(name, (reading.totals.get(name) ?? 0) + Number(value));
-    if (name !== "statement_duration_seconds_bucket" || waiting.test(labels)) continue;
+    if (name !== "statement_duration_seconds_bucket" || ignoredKinds.test(labels)) continue;
     const bound = Number(/\ble="([^"]+)"/.exec(labels)?.[1]?.replace("+Inf", "Infinity"));
     reading.durations.set(bound, (reading.durations.get(bound) ?? 0) + Number(value));
   }

@@ -4,12 +4,14 @@ import { Tabs } from "../ui/controls";
 import { PageHeader } from "../ui/layout";
 import { Backups } from "./backups";
 import { Cluster } from "./cluster";
+import { Costs } from "./costs";
 import { Overview } from "./overview";
 import { Strangers } from "./strangers";
 import { Jobs, Statements } from "./work";
 
 const views = [
   { id: "overview", label: "Overview", roles: ["dba", "monitor"], view: Overview },
+  { id: "costs", label: "Costs", roles: ["dba"], view: Costs },
   { id: "strangers", label: "Strangers", roles: ["dba"], view: Strangers },
   { id: "statements", label: "Statements", roles: ["dba", "service", "user"], view: Statements },
   { id: "jobs", label: "Jobs", roles: ["dba", "service", "user"], view: Jobs },

@@ -150,7 +150,7 @@ function after(view: View, position: ViewRow["position"]): string {
   }, "");
 }
 
-/** The aliases start with #, which no column's name does. */
+/** The aliases start with #, which no column's name does. kalam doctor recognizes the grid's queries by that. */
 export function windowQuery(view: View, start: ViewRow["position"] | undefined, limit: number): {
   sql: string; key: string[]; parse(row: Row): ViewRow;
 } {

@@ -136,7 +136,7 @@ export function useRowWindow(view: View): RowWindow {
 }
 
 export function countSql(scope: Scope, all: string[]): string {
-  return `SELECT COUNT(*) AS n FROM ${tableSql(scope)}${where(all)}`;
+  return `SELECT COUNT(*) AS \`#count\` FROM ${tableSql(scope)}${where(all)}`;
 }
 
 /** Follows the number of rows in a view. It starts once `enabled`, so that the first rows come first. */
@@ -144,6 +144,6 @@ export function useRowCount(view: View, enabled: boolean): Loaded<number> {
   const sql = countSql(view, conditions(view));
   return useSource<number>((onResult) => {
     if (!enabled) return () => undefined;
-    return follow(view, sql, undefined, ({ data, error }) => onResult({ data: data && Number(data[0]?.["n"] ?? 0), error }));
+    return follow(view, sql, undefined, ({ data, error }) => onResult({ data: data && Number(data[0]?.["#count"] ?? 0), error }));
   }, [sql, view.owner, view.table.version, enabled]);
 }

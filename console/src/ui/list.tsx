@@ -12,7 +12,6 @@ export type ListColumn<T> = [
 
 /** Lists select this many rows at most, which is one more than they show. */
 export const listLimit = 501;
-const pageSize = 50;
 
 /** Empty text would keep a cell from matching :empty, by which a phone hides it. */
 function nullIfEmpty(content: ComponentChildren): ComponentChildren {
@@ -20,8 +19,8 @@ function nullIfEmpty(content: ComponentChildren): ComponentChildren {
 }
 
 /** A table for the short lists of system tables. `empty` replaces it if there are no rows. */
-export function List<T>({ label, loaded, columns, empty }: {
-  label: string; loaded: Loaded<T[]>; columns: (ListColumn<T> | false)[]; empty: string | JSX.Element;
+export function List<T>({ label, loaded, columns, empty, pageSize = 50 }: {
+  label: string; loaded: Loaded<T[]>; columns: (ListColumn<T> | false)[]; empty: string | JSX.Element; pageSize?: number;
 }): JSX.Element {
   const [page, setPage] = useState(0);
   const shown = columns.filter((column) => column !== false);

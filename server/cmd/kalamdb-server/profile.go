@@ -8,7 +8,8 @@ import (
 	"runtime/pprof"
 )
 
-// profileVariable names a folder for a profile of the server's processor time.
+// profileVariable names a folder for a profile of the server's processor time. Unlike
+// GET /v1/api/profile, it covers the whole run, which make profile needs.
 const profileVariable = "KALAM_CPU_PROFILES"
 
 // withProfile calls f. If profileVariable is set, it records a profile of the call in a new file.

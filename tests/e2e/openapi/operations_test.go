@@ -144,6 +144,7 @@ func callAuth(c client) {
 	c = c.as(servertest.Bearer(login.field(c.t, "access_token")))
 	c.call("getMe", 200, nil)
 	c.call("runDoctor", 403, nil)
+	c.call("takeProfile", 403, nil)
 	c.call("consume", 403, body(`{"topic_id": "chat.questions"}`))
 	login = c.call("changePassword", 200, body(`{"current": "first password", "password": "second password"}`))
 	c.as(servertest.Bearer(login.field(c.t, "access_token"))).call("logout", 200, nil)
@@ -305,6 +306,7 @@ func callMCP(c client) {
 
 func callMonitoring(c client) {
 	c.call("runDoctor", 200, nil)
+	c.call("takeProfile", 200, args{"kind": "goroutine"})
 	c = c.as(nil)
 	for _, id := range []string{"getLiveness", "headLiveness", "getReadiness", "headReadiness", "getHealth", "headHealth", "getMetrics"} {
 		c.call(id, 200, nil)
