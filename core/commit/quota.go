@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
@@ -75,7 +76,7 @@ func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.
 		if err == nil && change.freesFiles {
 			var payer ident.UserID
 			payer, err = files.Payer(change.owner)
-			c.freed = append(c.freed, payer)
+			c.freed = append(c.freed, payer, change.owner)
 		}
 		if err != nil {
 			c.cancel()
@@ -217,12 +218,32 @@ func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, e
 	if one.Op != row.Delete {
 		c.Bytes = storedSize(one, row.Record{Schema: one.Table.Version, Payload: one.Payload})
 	}
-	if one.Op == row.Insert || one.Table.History > 0 { // the old version stays charged
+	if one.Op == row.Insert {
 		return c, nil
 	}
-	old, err := w.currentSize(v, one)
-	c.Bytes -= old
+	if one.Table.History == 0 {
+		old, err := w.currentSize(v, one)
+		c.Bytes -= old
+		return c, err
+	}
+	// The old version stays charged.
+	if g, ok := one.User.Group(); ok && w.Quotas.GroupHistory {
+		if c.OldBytes, err = w.currentSize(v, one); err == nil {
+			c.Moderates, err = w.moderates(v, g, one.Origin)
+		}
+	}
 	return c, err
+}
+
+// moderates reports whether a change is by an admin of the group, or by an account that is no
+// member and so must be a back end.
+func (w *Writer) moderates(v *store.View, g ident.GroupID, o *row.Origin) (bool, error) {
+	if o == nil || o.Author == "" {
+		return false, nil
+	}
+	role, err := group.Reader{DB: w.DB}.Role(v, g, o.Author)
+	// Any user may be the cause of a write by a flow or a definer's procedure.
+	return role == ident.Admin || role == "" && o.Kind != row.ByDefiner, err
 }
 
 // indexGrowth returns the bytes that a write adds to indexes, if those are charged.

@@ -149,6 +149,8 @@ func (e *Engine) openQuotas() {
 	o := quota.Options{Now: e.opts.Now, Version: e.tablesVersion}
 	if limits.ChargeGroups {
 		l.Payers, o.Payers = created, created
+		// Without a limit on groups, their histories would have no bound.
+		l.GroupHistory, o.GroupHistory = limits.Groups > 0, limits.Groups > 0
 	}
 	if e.InCluster() && (limits.ChargeGroups || limits.ChargeIndexes) {
 		o.MaxAge = sharedCountAge
@@ -159,8 +161,7 @@ func (e *Engine) openQuotas() {
 
 	o.Limits = quota.Amount{Rows: limits.Rows, Bytes: limits.Bytes, Files: limits.Files}
 	o.Count = func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {
-		has, err := e.owners.Has(ctx, owner)
-		return quota.Amount{Rows: has.Rows, Bytes: has.Bytes, Files: has.Files}, err
+		return e.owners.Amount(ctx, owner)
 	}
 	o.ChargeOnLeader = e.chargeRowsOnLeader()
 	l.Rows = quota.New(o)
@@ -172,7 +173,11 @@ func (e *Engine) openQuotas() {
 	o.Limits = quota.Amount{FileBytes: e.opts.Files.Quota}
 	o.Count = func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {
 		usage, err := e.files.Usage(ctx, owner)
-		return quota.Amount{FileBytes: usage.Total()}, err
+		a := quota.Amount{FileBytes: usage.Total()}
+		for _, size := range usage.Old {
+			a.OldFileBytes += size
+		}
+		return a, err
 	}
 	l.Files = quota.New(o)
 

@@ -32,6 +32,8 @@ type Usage struct {
 	// Tables has the files, the unfinished uploads and the history of each table of files. A content
 	// that several files have counts once, in the first table.
 	Tables map[ident.TableID]int64 `json:"tables"`
+	// Old has the part of Tables that is history.
+	Old map[ident.TableID]int64 `json:"old,omitempty"`
 	// Temporary is the exports, uploaded archives and form parts, and contents being received.
 	Temporary int64 `json:"temporary"`
 }
@@ -55,7 +57,7 @@ func (f *Files) usageHere(
 ) error {
 	v := f.DB.View()
 	defer v.Release()
-	usage := Usage{Tables: make(map[ident.TableID]int64)}
+	usage := Usage{Tables: make(map[ident.TableID]int64), Old: make(map[ident.TableID]int64)}
 	uploads, now := make(map[string]int64), f.Now()
 	err := f.eachDraft(v, s, owner, func(d *draft) {
 		if d.Upload != nil {
@@ -89,6 +91,7 @@ func (f *Files) usageHere(
 		if !counted[n.Sum] {
 			counted[n.Sum] = true
 			usage.Tables[t.ID] += n.Size
+			usage.Old[t.ID] += n.Size
 		}
 		return true
 	})
@@ -173,6 +176,7 @@ func (f *Files) charged(
 func (f *Files) freed(owner ident.UserID) error {
 	payer, err := f.Quota.Payer(owner)
 	f.Quota.Invalidate(payer)
+	f.Quota.Invalidate(owner)
 	return err
 }
 

@@ -132,6 +132,11 @@ func (f *Files) beginHere(
 	if err != nil {
 		return err
 	}
+	if b.PaidBy == payer && payer != owner {
+		if err := f.Quota.CheckGroupFile(ctx, owner, b.Size); err != nil {
+			return err
+		}
+	}
 	admit := ctx
 	if b.PaidBy == owner || b.PaidBy == payer {
 		admit = quota.Exempt(ctx)

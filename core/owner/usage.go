@@ -30,6 +30,9 @@ type Usage struct {
 	Hot       int64             `json:"hot,omitempty"`   // bytes of rows, history and charged indexes
 	Cold      int64             `json:"cold,omitempty"`  // the rows' share of their segments
 	Files     int64             `json:"files,omitempty"` // bytes of contents that the rows name
+	// OldHot and OldFiles are the parts of Hot and Files that are history.
+	OldHot   int64 `json:"old_hot,omitempty"`
+	OldFiles int64 `json:"old_files,omitempty"`
 }
 
 // maxUsage bounds the rows that system.usage shows.
@@ -82,6 +85,10 @@ func (o *Owners) Charged(ctx context.Context, owner ident.UserID) (all []Usage, 
 		if err != nil {
 			return nil, err
 		}
+		for i := 0; i < len(tables) && of != owner && o.Quotas.GroupHistory; i++ {
+			u := &tables[i]
+			u.Hot, u.Files, u.OldHot, u.OldFiles = u.Hot-u.OldHot, u.Files-u.OldFiles, 0, 0
+		}
 		if all = append(all, tables...); o.Files.Quota == nil {
 			continue
 		}
@@ -99,10 +106,17 @@ func (o *Owners) Charged(ctx context.Context, owner ident.UserID) (all []Usage, 
 
 // Has returns how much an owner has in all.
 func (o *Owners) Has(ctx context.Context, owner ident.UserID) (has limit.Has, err error) {
+	a, err := o.Amount(ctx, owner)
+	return limit.Has{Rows: a.Rows, Bytes: a.Bytes, Files: a.Files}, err
+}
+
+// Amount is Has for the engine's ledger of rows.
+func (o *Owners) Amount(ctx context.Context, owner ident.UserID) (has quota.Amount, err error) {
 	all, err := o.Usage(ctx, owner)
 	for _, u := range all {
 		has.Rows += u.Rows
 		has.Bytes += u.Hot + u.Cold
+		has.OldBytes += u.OldHot
 		if u.Table == ddl.FilesTable {
 			has.Files += u.Rows
 		}
@@ -191,7 +205,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 	}
 	var restored int64 // the owner's uncharged rows
 	tell := func() error {
-		u.Cold, u.Hot = cold[u.Owner], u.Hot+history[u.Owner]
+		u.Cold, u.Hot, u.OldHot = cold[u.Owner], u.Hot+history[u.Owner], history[u.Owner]
 		if u.Rows == 0 && u.Hot == 0 {
 			return nil
 		}
@@ -210,7 +224,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 			if err != nil {
 				return err
 			}
-			u.Files = files.Tables[t.ID]
+			u.Files, u.OldFiles = files.Tables[t.ID], files.Old[t.ID]
 		}
 		return emit(u)
 	}

@@ -51,7 +51,8 @@ func (o *Owners) labelUsage(ctx context.Context, v *store.View, s ident.ShardID,
 		return err
 	}
 	for _, of := range slices.Sorted(maps.Keys(sizes)) {
-		u := Usage{Owner: of, Namespace: names.Namespace, Table: notes.Name, Hot: sizes[of]}
+		u := Usage{Owner: of, Namespace: names.Namespace, Table: notes.Name, Hot: sizes[of],
+			OldHot: sizes[of]}
 		if err := emit(u); err != nil {
 			return err
 		}

@@ -12,22 +12,29 @@ type Amount struct {
 	Files     int64
 	FileBytes int64 // of files, uploads, archives and exports
 	Groups    int64
+
+	// OldBytes and OldFileBytes are the parts of Bytes and FileBytes that only HISTORY keeps. They
+	// have no limits; see history.go.
+	OldBytes, OldFileBytes int64
+	// Moderates marks a change of a group by one of its admins or by a back end.
+	Moderates bool
 }
 
 // Plus returns the sum of two amounts.
 func (a Amount) Plus(b Amount) Amount {
 	return Amount{a.Rows + b.Rows, a.Bytes + b.Bytes, a.Files + b.Files, a.FileBytes + b.FileBytes,
-		a.Groups + b.Groups}
+		a.Groups + b.Groups, a.OldBytes + b.OldBytes, a.OldFileBytes + b.OldFileBytes,
+		a.Moderates || b.Moderates}
 }
 
 func (a Amount) negated() Amount {
-	return Amount{-a.Rows, -a.Bytes, -a.Files, -a.FileBytes, -a.Groups}
+	return Amount{-a.Rows, -a.Bytes, -a.Files, -a.FileBytes, -a.Groups, 0, 0, false}
 }
 
 // growth returns a change without its negative parts.
 func (a Amount) growth() Amount {
 	return Amount{max(a.Rows, 0), max(a.Bytes, 0), max(a.Files, 0), max(a.FileBytes, 0),
-		max(a.Groups, 0)}
+		max(a.Groups, 0), 0, 0, false}
 }
 
 // excess is a limit that a change would exceed.
@@ -55,17 +62,19 @@ func exceeded(limits, used, more Amount) (excess, bool) {
 	return excess{}, false
 }
 
-// refusal returns the error for the client. It leaves out the usage of a group's creator, which is
+// creatorRefusal is refusal for a group's member. It leaves out the creator's usage, which is
 // private.
-func (e excess) refusal(ofCreator bool) error {
-	switch {
-	case e.more > e.limit:
+func (e excess) creatorRefusal() error {
+	return fault.New(fault.QuotaExceeded, "the group counts against its creator's quota of %d "+
+		"%s, which has no room for %d more; %s, or ask for %s to be raised",
+		e.limit, e.unit, e.more, e.remedy, e.setting)
+}
+
+// refusal returns the error for the client.
+func (e excess) refusal() error {
+	if e.more > e.limit {
 		return fault.New(fault.QuotaExceeded, "this needs %d %s, but the whole quota is %d; store "+
 			"less, or ask for %s to be raised", e.more, e.unit, e.limit, e.setting)
-	case ofCreator:
-		return fault.New(fault.QuotaExceeded, "the group counts against its creator's quota of %d "+
-			"%s, which has no room for %d more; %s, or ask for %s to be raised",
-			e.limit, e.unit, e.more, e.remedy, e.setting)
 	}
 	return fault.New(fault.QuotaExceeded, "%d of the %d %s allowed are in use, and this would add "+
 		"%d; %s, or ask for %s to be raised", e.used, e.limit, e.unit, e.more, e.remedy, e.setting)

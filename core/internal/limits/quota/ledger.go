@@ -54,6 +54,8 @@ type Ledgers struct {
 	Payers Payers
 	// Indexes says that Amount.Bytes includes the entries of indexes.
 	Indexes bool
+	// GroupHistory is Options.GroupHistory of Rows and Files.
+	GroupHistory bool
 }
 
 // Payers maps groups to the users who are charged for them.
@@ -73,6 +75,8 @@ type Options struct {
 	Now   func() time.Time
 	// Payers is nil if every owner is charged for itself.
 	Payers Payers
+	// GroupHistory charges the history of a group to the group, even if it has another payer.
+	GroupHistory bool
 	// Version returns a number that changes when anyone's data may have been removed, as by TRUNCATE.
 	// It is called for every write.
 	Version func() uint64
@@ -181,20 +185,32 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 		return Reservation{}, nil
 	}
 	payer, err := l.Payer(owner)
-	if err != nil {
+	switch {
+	case err != nil:
 		return Reservation{}, err
+	case payer == owner:
+		return l.reserve(ctx, payer, l.opts.Limits, change, excess.refusal)
+	case l.opts.GroupHistory:
+		return l.reserveForGroup(ctx, owner, payer, change)
 	}
+	return l.reserve(ctx, payer, l.opts.Limits, change, excess.creatorRefusal)
+}
+
+// reserve is Reserve for one account.
+func (l *Ledger) reserve(ctx context.Context, payer ident.UserID, limits, change Amount,
+	refusal func(excess) error,
+) (_ Reservation, err error) {
 	growth := change.growth()
 	checked := growth != (Amount{}) && ctx.Value(exemptKey{}) == nil
-	if e, over := exceeded(l.opts.Limits, Amount{}, growth); over && checked {
-		return Reservation{}, e.refusal(false)
+	if e, over := exceeded(limits, Amount{}, growth); over && checked {
+		return Reservation{}, e.refusal()
 	}
 	a := l.account(payer)
 	for counted, paused := false, false; ; {
 		now, version := l.opts.Now(), l.version()
 		a.mu.Lock()
-		e, over := exceeded(l.opts.Limits, a.used.Plus(a.reserved), growth)
-		mayBeOver := !over && a.mayBeOver(l.opts.Limits, growth)
+		e, over := exceeded(limits, a.used.Plus(a.reserved), growth)
+		mayBeOver := !over && a.mayBeOver(limits, growth)
 		pause := observedFactor*a.took - now.Sub(a.countedAt)
 		switch {
 		case checked && !counted && mayBeOver && pause > 0 && !paused:
@@ -209,10 +225,10 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 			}
 		case checked && over:
 			a.mu.Unlock()
-			return Reservation{}, e.refusal(payer != owner)
+			return Reservation{}, refusal(e)
 		default:
 			a.reserved = a.reserved.Plus(growth)
-			r := Reservation{a, change, a.counts}
+			r := Reservation{account: a, change: change, counts: a.counts}
 			a.mu.Unlock()
 			return r, nil
 		}
@@ -300,6 +316,9 @@ func (l *Ledger) count(ctx context.Context, payer ident.UserID) (sum Amount, err
 		used, err := l.opts.Count(ctx, owner)
 		if err != nil {
 			return sum, err
+		}
+		if owner != payer && l.opts.GroupHistory {
+			used = used.current()
 		}
 		sum = sum.Plus(used)
 	}

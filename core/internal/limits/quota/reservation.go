@@ -6,17 +6,18 @@ import "github.com/kalamdb/kalamdb-go/commons/fault"
 type Reservation struct {
 	account *account
 	change  Amount
-	counts  int // of the account when the room was reserved
+	counts  int          // of the account when the room was reserved
+	next    *Reservation // for the same write in another account, or nil
 }
 
 // Commit records that the write was applied.
-func (r Reservation) Commit() { r.settle(r.change, false) }
+func (r Reservation) Commit() { r.settle(true, false) }
 
 // Cancel records that the write was not applied.
-func (r Reservation) Cancel() { r.settle(Amount{}, false) }
+func (r Reservation) Cancel() { r.settle(false, false) }
 
 // CommitAtMost records that the write may have been applied, or has added less than was reserved.
-func (r Reservation) CommitAtMost() { r.settle(r.change.growth(), true) }
+func (r Reservation) CommitAtMost() { r.settle(true, true) }
 
 // Settle records the outcome of a write from its error.
 func (r Reservation) Settle(err error) {
@@ -31,7 +32,16 @@ func (r Reservation) Settle(err error) {
 	}
 }
 
-func (r Reservation) settle(change Amount, inflated bool) {
+func (r Reservation) settle(applied, inflated bool) {
+	if r.next != nil {
+		r.next.settle(applied, inflated)
+	}
+	var change Amount
+	if inflated {
+		change = r.change.growth()
+	} else if applied {
+		change = r.change
+	}
 	a := r.account
 	if a == nil {
 		return

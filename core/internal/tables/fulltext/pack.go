@@ -212,6 +212,7 @@ func (in shardIndex) exclusively(ctx context.Context, compute func(*store.View) 
 		var payer ident.UserID
 		if payer, err = in.Quotas.Rows.Payer(c.Packs[i].Owner); err == nil {
 			in.Quotas.Rows.Invalidate(payer)
+			in.Quotas.Rows.Invalidate(c.Packs[i].Owner)
 		}
 	}
 	return out.Edited == len(c.Packs), cmp.Or(out.Err, err)
