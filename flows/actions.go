@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -60,6 +61,7 @@ func (t *stream) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 			return e, false
 		}
 		a, ok = action.OfLogin(&entry)
+		e.causedBy = principal.Visitor
 	case catalog.KeptActions:
 		ok = c.Op == row.Insert && k.Decode(*c.New, &a) == nil
 	case catalog.KeptOpenRuns, catalog.KeptRuns:
@@ -70,7 +72,7 @@ func (t *stream) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 		}
 		a, ok = now.action()
 		ok = ok && now.Flow != t.flowID && t.has(&now)
-		e.Depth = now.Event.Depth + 1
+		e.Depth, e.causedBy = now.Event.Depth+1, now.payerID()
 	}
 	if !ok {
 		return e, false

@@ -25,7 +25,7 @@ func (p *events) ownerAction(v *Version, c *feed.Change) (e event, ok bool, err 
 		user, role, err = createdUser(c)
 		e.Owner = user
 	} else {
-		user, role, err = p.changedMember(v.Action, c)
+		user, role, err = p.changedMember(&e, c)
 	}
 	if user == "" || err != nil {
 		return e, false, err
@@ -60,14 +60,14 @@ func createdUser(c *feed.Change) (user ident.UserID, role string, err error) {
 	return now.ID, string(now.Role), nil
 }
 
-// changedMember returns the user who has joined or left in a change, whichever name asks for, or
+// changedMember returns the user who has joined or left in a change, as e.Action asks, or
 // "". A group that is gone has no rows to run steps on, and the steps for an erased user would
-// store the id again.
-func (p *events) changedMember(name string, c *feed.Change) (
+// store the id again. It sets e.causedBy.
+func (p *events) changedMember(e *event, c *feed.Change) (
 	user ident.UserID, role string, err error,
 ) {
 	op, doc := row.Insert, c.New
-	if name == action.MemberLeft {
+	if e.Action == action.MemberLeft {
 		op, doc = row.Delete, c.Old
 	}
 	if c.Op != op || doc == nil {
@@ -79,6 +79,9 @@ func (p *events) changedMember(name string, c *feed.Change) (
 	}
 	if err := catalog.KeptMembers.Decode(*doc, &m); err != nil || m.Restored && op == row.Insert {
 		return "", "", err
+	}
+	if op == row.Insert {
+		e.causedBy = m.By
 	}
 	if p.restored != nil { // the restore checks the group and the user
 		return m.User, string(m.Role), nil

@@ -103,7 +103,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	}
 	r := f.run(runID(f, t.origin(e.Seq), e.Seq), e)
 	r.Version, r.of = v.Number, v
-	if err := p.noteAsker(r); err != nil {
+	if err := cmp.Or(p.noteAsker(r), p.notePayer(r)); err != nil {
 		return nil, err
 	}
 	if v.When != "" {

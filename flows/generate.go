@@ -243,20 +243,11 @@ func modelFailure(failure *modelapi.Error, err error) error {
 	return &statusError{error: err, status: failure.Status, retryAfter: failure.RetryAfter}
 }
 
-// modelCaller returns who calls the model: the flow with its rights, at the cost of the user who
-// asked if there is one.
-func (g *generation) modelCaller() (c engine.ModelCaller, err error) {
-	if c.Rights, err = g.stream.identity(g.run); err != nil {
-		return c, err
+// modelCaller returns who calls the model: the flow with its rights, at the cost of its payer.
+func (g *generation) modelCaller() (engine.ModelCaller, error) {
+	id, err := g.stream.identity(g.run)
+	if err == nil {
+		err = g.checkAsker()
 	}
-	c.Payer = c.Rights
-	asker, refused, err := g.stream.asker(g.run)
-	switch {
-	case err != nil:
-	case refused == nil:
-		c.Payer.As = asker.Caller
-	case len(g.Tools) > 0:
-		err = refused
-	}
-	return c, err
+	return engine.ModelCaller{Rights: id, Payer: id}, err
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// The asker of a run is the user who wrote its change. Tools run as that user, who also pays for
-// the model's calls. The id is stored like a conversation, so an erasure replaces it.
+// The asker of a run is the user who wrote its change. Tools run as that user. The id is stored
+// like a conversation, so an erasure replaces it.
 const (
 	askerOutput = "ASKER"
 	askerColumn = "id"
@@ -135,7 +135,8 @@ func (s *Service) asker(r *run) (id session.Identity, refused, err error) {
 	if account != nil {
 		id.Epoch, id.ReadOnly = account.Epoch, id.ReadOnly || account.ReadOnly
 	}
-	return id, nil, nil
+	id.Payer, err = s.payer(r, by)
+	return id, nil, err
 }
 
 // checkAsker fails a step with tools that has nobody to run them as.

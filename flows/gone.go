@@ -60,8 +60,7 @@ func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
 	if err != nil {
 		return false, false, err
 	}
-	if slices.Contains(r.Erased, user) || u == nil && (strings.HasPrefix(string(user), "erased-") ||
-		strings.HasPrefix(string(user), "dropped-")) {
+	if slices.Contains(r.Erased, user) || u == nil && isAlias(user) {
 		return false, true, nil
 	}
 	by, err := s.authorize(r)

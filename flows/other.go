@@ -124,6 +124,9 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted,
 		Undo: r.Event.Undo})
 	child.Parent, child.Erased = r.ID, r.Erased
+	if t.mayHaveModels() {
+		child.setPayer(id.PaidBy())
+	}
 	if args != "" {
 		if child.Event.About, err = t.sql(ctx, r, id, "SELECT "+args); err != nil {
 			return err

@@ -36,16 +36,17 @@ type restoredRun struct {
 
 // RunBuilder returns a function that makes the document of the run which a change in a backup
 // starts, or nil if it starts none. The function also gets the shard that made the change, and the
-// depth and writer of its request. RunBuilder is called by the engine during a restore.
+// depth, writer and payer of its request. RunBuilder is called by the engine during a restore.
 func (s *Service) RunBuilder(ctx context.Context, definition json.RawMessage) (
-	func(*feed.Change, ident.ShardID, int, ident.UserID) (json.RawMessage, error), error,
+	func(*feed.Change, ident.ShardID, int, ident.UserID, ident.UserID) (json.RawMessage, error),
+	error,
 ) {
 	p := &events{stream: &stream{shard: &shard{Service: s}, ctx: ctx}, flow: new(Flow),
 		conditions: make(map[*Version]*ddl.Table)}
-	return func(c *feed.Change, in ident.ShardID, depth int, writer ident.UserID) (
+	return func(c *feed.Change, in ident.ShardID, depth int, writer, payer ident.UserID) (
 		json.RawMessage, error,
 	) {
-		p.stream.id, p.restored = in, &restoredChange{depth, writer}
+		p.stream.id, p.restored = in, &restoredChange{depth, writer, payer}
 		r, err := p.runOf(c)
 		if r == nil {
 			return nil, err
@@ -56,8 +57,8 @@ func (s *Service) RunBuilder(ctx context.Context, definition json.RawMessage) (
 
 // restoredChange replaces the record of the request that made a change in a backup.
 type restoredChange struct {
-	depth  int
-	writer ident.UserID
+	depth         int
+	writer, payer ident.UserID
 }
 
 // skipsBacklog reports whether the flow's last replay was FROM 'now'.

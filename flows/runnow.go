@@ -98,7 +98,11 @@ func (s *Service) newRun(ctx context.Context, c *statement.Call, w statementWrit
 	if node := s.Log.Node(); node > 1 { // the clocks of two nodes can give the same seq
 		id += fmt.Sprintf("-n%d", node)
 	}
-	return f.run(id, e), nil
+	r := f.run(id, e)
+	if s.mayHaveModels() {
+		r.setPayer(c.ID.PaidBy())
+	}
+	return r, nil
 }
 
 // queueWrites returns the writes that queue a run and, unless it is "", store its receipt.

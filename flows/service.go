@@ -71,6 +71,8 @@ type Service struct {
 	loadCursor clock.Seq     // the newest change that defs includes; guarded by loading
 	changing   chan struct{} // has a token while this node changes a definition
 
+	modelCheck atomic.Pointer[modelCheck]
+
 	sweptFailed atomic.Int64 // when Trim last looked for old dead letters, in Unix seconds
 
 	appCounters, userCounters runCounters

@@ -393,5 +393,6 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	case r.Event.Owner != "" && r.Event.Owner != by.ID:
 		id.As = r.Event.Owner
 	}
-	return id, nil
+	id.Payer, err = s.payer(r, by)
+	return id, err
 }

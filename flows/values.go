@@ -24,6 +24,8 @@ type event struct {
 	Depth  int           `json:"depth,omitempty"` // see depth.go
 	// Adopted is set by a restore that gave the run to a group created after Seq: the group's start.
 	Adopted clock.Seq `json:"adopted,omitempty"`
+
+	causedBy ident.UserID // the payer of an action whose request records none
 }
 
 // columns returns the event itself as a row.

@@ -256,6 +256,7 @@ func (r *run) isLastAttempt(err error) bool {
 		busy = status.isBusy()
 	}
 	return fault.Is(err, fault.InvalidSQL) || errors.As(err, new(errStuck)) ||
+		r.wouldBlockOthers(err) ||
 		r.Attempts >= r.of.Retries && (!busy || r.refusals >= freeRefusals)
 }
 

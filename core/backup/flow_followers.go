@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -51,7 +50,6 @@ type followers struct {
 	at            clock.Seq // of the system shard
 	flows, topics map[int]*follower
 	byTable       map[string][]*follower
-	needWriters   bool // a flow has a GENERATE step
 }
 
 // findFollowers reads the definitions. Shipments reuse the result until one changes.
@@ -109,7 +107,6 @@ func (t *taking) readFollowers(all *followers, k *catalog.Kept, byID map[int]*fo
 				continue
 			}
 			byID[f.ID] = f
-			all.needWriters = all.needWriters || bytes.Contains(rec.Payload, []byte(`"Generate":{`))
 			for _, name := range f.tables() {
 				all.byTable[name] = append(all.byTable[name], f)
 			}

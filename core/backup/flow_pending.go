@@ -25,7 +25,7 @@ import (
 // docs/adr/0120-restored-flows.md.
 
 // runBuilder is the result of RunBuilder in the module flows.
-type runBuilder = func(c *feed.Change, s ident.ShardID, depth int, writer ident.UserID) (
+type runBuilder = func(c *feed.Change, s ident.ShardID, depth int, writer, payer ident.UserID) (
 	json.RawMessage, error)
 
 // pendingFlow is a restored flow that follows changes. Its ID is the old one.
@@ -226,7 +226,7 @@ func (s *runSet) pendingRun(f *pendingFlow, c *feed.Change, in ident.ShardID) (*
 	if o.hides(c) {
 		return nil, nil
 	}
-	text, err := f.build(c, o.Shard, max(o.Depth, 0), o.Writer)
+	text, err := f.build(c, o.Shard, max(o.Depth, 0), o.Writer, o.Payer)
 	if text == nil || err != nil {
 		return nil, err
 	}

@@ -50,6 +50,7 @@ type changeOrigin struct {
 	Changes int           `json:"changes"`
 	Depth   int           `json:"depth,omitempty"`
 	Writer  ident.UserID  `json:"writer,omitempty"`
+	Payer   ident.UserID  `json:"payer,omitempty"`
 	last    clock.Seq
 }
 
@@ -201,7 +202,7 @@ func (f *changeFrame) addWrites(s ident.ShardID) error {
 	})
 }
 
-// addOrigins adds the depths and writers of the changes in a shard that may be pending.
+// addOrigins adds the depths and causes of the changes in a shard that may be pending.
 func (f *changeFrame) addOrigins(s ident.ShardID) error {
 	after := f.To[s]
 	for _, flow := range f.followers.flows {
@@ -212,7 +213,7 @@ func (f *changeFrame) addOrigins(s ident.ShardID) error {
 	}
 	wanted := func(id []byte) bool { // root replaces authors by aliases
 		_, _, _, ofStep := stepOfRequest(id)
-		return ofStep || f.followers.needWriters || bytes.HasPrefix(id, []byte(system.RootUser+"\x00"))
+		return ofStep || len(f.followers.flows) > 0 || bytes.HasPrefix(id, []byte(system.RootUser+"\x00"))
 	}
 	return f.scanRequests(s, after, wanted, func(_ []byte, seq clock.Seq, result []byte) error {
 		var o changeOrigin
@@ -221,6 +222,9 @@ func (f *changeFrame) addOrigins(s ident.ShardID) error {
 		}
 		if o.Shard = f.positions.origin(s, seq); f.leaving(o.Writer) {
 			o.Writer = ""
+		}
+		if f.leaving(o.Payer) {
+			o.Payer = ""
 		}
 		return f.addMark(originMark, seq, o)
 	})

@@ -71,7 +71,7 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	}
 	// Every shard records the request: a repeat may read any of them first, and flows find the
 	// depth of a change in its own shard.
-	request := st.Request.withWriter(tx.writer)
+	request := st.Request.withCause(tx.cause)
 	for i := 0; i < len(cs) && request != nil; i++ {
 		recorded, err := record(st.Planned, cs[i].Shard, len(writes), request.origin(cs[i]), nil)
 		if err != nil {

@@ -56,6 +56,8 @@ type Parts struct {
 	InCluster bool
 	// NeedsWriter reports whether to record who changes an owner's rows of a table. It may be nil.
 	NeedsWriter func(*ddl.Table, ident.UserID) bool
+	// NeedsPayer is NeedsWriter for Statement.Payer.
+	NeedsPayer func(*ddl.Table, ident.UserID) bool
 }
 
 // Writer takes writes through the log. It is safe for concurrent use.
@@ -98,7 +100,9 @@ type Statement struct {
 	User ident.UserID
 	// Writer is the user whose request it is, "" for none; see [WriterAt].
 	Writer ident.UserID
-	Turn   *Turn
+	// Payer has caused the request, and is "" if that need not be recorded; see [PayerAt].
+	Payer ident.UserID
+	Turn  *Turn
 	// Origin is what labels and the history of tables record about the writes. It may be nil.
 	Origin *row.Origin
 	// Reads must be unchanged when the writes are applied. It may be nil.
@@ -170,11 +174,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err := w.noteLabels(ctx, st.View, append(slices.Clip(writes), files...), c); err != nil {
 		return 0, Answer{}, err
 	}
-	request := st.Request
-	if st.Writer != "" && w.needsWriter(st.Planned.Writes) {
-		request = request.withWriter(st.Writer)
-	}
-	if request != nil {
+	if request := st.Request.withCause(w.causeOf(st)); request != nil {
 		id, err := insertIDOf(st)
 		if err != nil {
 			return 0, Answer{}, err

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -18,14 +17,14 @@ type origin struct {
 	Depth   int `json:"depth,omitempty"`
 	Changes int `json:"changes,omitempty"` // their seqs end with that of the record
 
-	Writer ident.UserID `json:"writer,omitempty"` // see WriterAt
+	cause
 }
 
 func (r *Request) origin(c *command.Command) origin {
-	if r.Depth == 0 && r.writer == "" {
+	if r.Depth == 0 && r.cause == (cause{}) {
 		return origin{}
 	}
-	return origin{r.Depth, changes(c.Writes), r.writer}
+	return origin{r.Depth, changes(c.Writes), r.cause}
 }
 
 // DepthAt returns how many flows, one after another, led to the change that a shard has at seq.

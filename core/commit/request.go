@@ -18,9 +18,9 @@ import (
 
 // Request identifies what its sender may repeat.
 type Request struct {
-	id     string
-	hash   uint64
-	writer ident.UserID // see withWriter
+	id    string
+	hash  uint64
+	cause cause
 	// Depth is how many flows led to the request; 0 for a client's. See DepthAt.
 	Depth int
 	// Numbered is [command.Request.Numbered].

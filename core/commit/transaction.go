@@ -44,9 +44,10 @@ type Transaction struct {
 	rows       atomic.Int64 // of set and locks
 	bytes      atomic.Int64
 
-	writer      ident.UserID // see noteWriter
-	writerNoted bool
-	labelled    bool // some of the writes may have a label
+	cause        cause // see noteCause
+	payersDiffer bool
+	writerNoted  bool
+	labelled     bool // some of the writes may have a label
 
 	outcome txOutcome  // of its writes so far
 	kept    int        // bytes of rows in outcome
@@ -168,9 +169,7 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 					"smaller transactions",
 				rows, bytes, tx.most.Rows, tx.most.Bytes)
 		}
-		if w.needsWriter(planned.Writes) {
-			tx.noteWriter(st.Writer)
-		}
+		w.noteCause(tx, st)
 		tx.labelled = tx.labelled || st.Origin != nil && st.Origin.Label != ""
 		tx.set.Merge(planned.Writes)
 		tx.rows.Store(int64(tx.set.Len() + len(tx.locks)))
@@ -311,11 +310,11 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	return strings.Join(list[:written], ","), nil
 }
 
-// record adds the request, which may be nil, to the first command. If the transaction has a writer,
+// record adds the request, which may be nil, to the first command. If the transaction has a cause,
 // every command gets a record, since flows look for it in the shard of the change.
 func (tx *Transaction) record(cs []*command.Command, request *Request) error {
 	for _, c := range cs {
-		if request = request.withWriter(tx.writer); request == nil {
+		if request = request.withCause(tx.cause); request == nil {
 			return nil
 		}
 		o := tx.outcome

@@ -250,7 +250,7 @@ func (c *invocation) runStep(
 		c.undo.Add(planned.Undo)
 		r.warnOfUndo(&c.undo, planned.Writes, origin)
 		st := commit.Statement{View: s.View, Planned: planned, User: c.id.Acting(),
-			Writer: r.writer(), Owner: r.id.Owner(), Origin: origin}
+			Writer: r.writer(), Payer: r.payer(), Owner: r.id.Owner(), Origin: origin}
 		if _, err := r.x.Commits.Add(ctx, c.tx, &st, false); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,6 +46,9 @@ func (r *run) writer() ident.UserID {
 	}
 	return r.id.Acting()
 }
+
+// payer returns who pays for the model calls that the statement's writes lead to.
+func (r *run) payer() ident.UserID { return cmp.Or(r.id.PaidBy(), commit.NoPayer) }
 
 // numbered reports whether the request is to be remembered as the last one of its client.
 func (r *run) numbered() bool { return command.IsNumbered(r.req.RequestID) }

@@ -108,7 +108,7 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	}
 	r.warnOfUndo(&planned.Undo, planned.Writes, origin)
 	st := commit.Statement{View: s.View, Planned: planned, User: r.id.Acting(), Reads: &r.validated}
-	st.Writer, st.Owner, st.Origin = r.writer(), r.id.Owner(), origin
+	st.Writer, st.Payer, st.Owner, st.Origin = r.writer(), r.payer(), r.id.Owner(), origin
 	st.RecordsInsertID = r.req.RequestID != "" && r.setsInsertID()
 	if r.req.Beside != nil {
 		st.Stores, st.Beside = true, *r.req.Beside

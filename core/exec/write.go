@@ -168,7 +168,7 @@ func (r *run) tryWrite(
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
 		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.own, RecordsInsertID: r.setsInsertID(),
-		Writer: r.writer(), Origin: origin,
+		Writer: r.writer(), Payer: r.payer(), Origin: origin,
 	}
 	if r.req.Bind {
 		st.Before = r.session.Bound.Bind

@@ -54,12 +54,15 @@ type Change struct {
 	Hash uint64 `json:"hash,string"`
 	// Depth is the number of flow runs in a row that led to the change; 0 for a client's.
 	Depth int `json:"depth,omitempty"`
+	// Payer is recorded for flows, unless it is ""; see commit.PayerAt.
+	Payer ident.UserID `json:"payer,omitempty"`
 }
 
 // recordedOutcome is the stored result of a Change. It begins as commit.DepthAt expects.
 type recordedOutcome struct {
-	Depth   int `json:"depth,omitempty"`
-	Changes int `json:"changes,omitempty"`
+	Depth   int          `json:"depth,omitempty"`
+	Changes int          `json:"changes,omitempty"`
+	Payer   ident.UserID `json:"payer,omitempty"`
 	Outcome
 }
 
@@ -126,8 +129,8 @@ func (g *Groups) try(ctx context.Context, s ident.ShardID, c *Change) (Outcome, 
 	}
 	p.Changed = true
 	result := recordedOutcome{Outcome: p.Outcome}
-	if c.Depth > 0 {
-		result.Depth, result.Changes = c.Depth, len(p.writes)
+	if c.Depth > 0 || c.Payer != "" {
+		result.Depth, result.Changes, result.Payer = c.Depth, len(p.writes), c.Payer
 	}
 	if request.Result, err = json.Marshal(result); err != nil {
 		return Outcome{}, fault.Wrap(fault.Internal, err, "record the change of a group")

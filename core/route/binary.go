@@ -52,6 +52,7 @@ func identityFields(c *fields.Codec, id *session.Identity) {
 		fields.Int(c, &id.Epoch)
 		fields.String(c, &id.Login)
 		fields.String(c, &id.Claims)
+		fields.String(c, &id.Payer)
 	})
 }
 

@@ -36,6 +36,17 @@ type Identity struct {
 	// Claims are the claims of the caller's verified token as a JSON object, or "" for other
 	// credentials. TOKEN_CLAIM reads them, unless the caller acts for another user.
 	Claims string `json:",omitempty"`
+	// Payer is the user who caused the flow run that has this identity, or "". It grants no rights,
+	// and clients can't set it.
+	Payer ident.UserID `json:",omitempty"`
+}
+
+// PaidBy returns the user who pays for the model calls that the caller causes, or "" for none.
+func (id Identity) PaidBy() ident.UserID {
+	if id.Payer != "" {
+		return id.Payer
+	}
+	return id.Acting()
 }
 
 // Acting returns the user whose rows `.user.` means: a caller of role user is

@@ -193,7 +193,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 			Tables: p.Tables, Machine: p.Machine, Catalog: p.Catalog, Cold: p.Cold,
 			MemberRole: group.Reader{DB: p.DB}.Role, Limits: p.Limits, Quotas: p.Quotas,
 			Settler: p.Settler, Remote: p.Remote,
-			InCluster: !reader.Alone(), NeedsWriter: p.needsWriter,
+			InCluster: !reader.Alone(), NeedsWriter: p.needsWriter, NeedsPayer: p.needsPayer,
 		}),
 		Accounts: p.Auth, Statements: p.statements(reader, changes), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
@@ -280,6 +280,15 @@ func (p *Parts) needsWriter(t *ddl.Table, owner ident.UserID) bool {
 		NeedsWriter(*ddl.Table, ident.UserID) bool
 	})
 	return ok && f.NeedsWriter(t, owner)
+}
+
+// needsPayer is commit.Parts.NeedsPayer.
+func (p *Parts) needsPayer(t *ddl.Table, _ ident.UserID) bool {
+	if embeds := t.HasEmbed(); embeds || p.Flows == nil {
+		return embeds
+	}
+	f, ok := p.Flows().(interface{ NeedsPayer(*ddl.Table) bool })
+	return ok && f.NeedsPayer(t)
 }
 
 // RunRewrite runs a job of kind job.Rewrite.

@@ -65,6 +65,7 @@ func (g *groups) change(c *statement.Call, k group.Kind, id ident.GroupID) (grou
 	}
 	out := group.Change{
 		Kind: k, Group: id, By: group.AskerOf(c.ID), At: g.Now().UTC(), ID: rand.Text(),
+		Payer: c.ID.PaidBy(),
 	}
 	if request != nil {
 		out.ID, out.Hash = request.ID, request.Hash

@@ -26,8 +26,6 @@ const (
 	maxTextFailures = 12
 	// probeText shows whether a model works at all.
 	probeText = "test"
-
-	shareEvents = "texts to embed for half of limits.user.model_calls"
 )
 
 // textBackoff spreads those attempts over more than five hours.
@@ -102,7 +100,8 @@ func (c *column) dueQueues(ctx context.Context) (due []*ownerQueue, progressed b
 			c.pauseOwner(ctx, q, err)
 			continue
 		}
-		if len(q.pending) == 0 && !q.hasChanges && !q.scanning {
+		q.revisitSkipped(now)
+		if len(q.pending) == 0 && !q.hasChanges && !q.scanning && q.skipped.count == 0 {
 			delete(c.owners, owner)
 		}
 		for _, p := range q.pending {
@@ -147,17 +146,29 @@ func (c *column) pauseModel(ctx context.Context, err error, atLeast time.Duratio
 }
 
 func (c *column) pauseOwner(ctx context.Context, q *ownerQueue, err error) {
-	if !fault.Is(err, fault.RateLimitExceeded) {
+	if c.reportRefusal(ctx, err); fault.Is(err, fault.RateLimitExceeded) {
+		q.until = c.retryTime(err)
+	} else {
 		q.extend(c.now(), 0)
-		c.reportError(ctx, err)
-		return
 	}
-	q.until = c.now().Add(max(fault.From(err).RetryAfter, backoff.Min))
-	c.reportProblem("some owners' rows are waiting: " + fault.From(err).Message)
 }
 
-// takeDue returns up to limit of an owner's due texts, newest first, and charges the owner for
-// them. It may return some together with an error.
+// retryTime returns when to repeat a refused charge. The wait is bounded, as limits can be raised.
+func (c *column) retryTime(err error) time.Time {
+	return c.now().Add(min(max(fault.From(err).RetryAfter, backoff.Min), backoff.Max))
+}
+
+// reportRefusal is reportError, but does not log that a limit was reached.
+func (c *column) reportRefusal(ctx context.Context, err error) {
+	if fault.Is(err, fault.RateLimitExceeded) {
+		c.reportProblem("some owners' rows are waiting: " + fault.From(err).Message)
+	} else {
+		c.reportError(ctx, err)
+	}
+}
+
+// takeDue returns up to limit of an owner's due texts, and charges their payers. Texts that were
+// not refused come first, and of those the newest. It may return some together with an error.
 func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, limit int) (
 	items []*batchItem, err error,
 ) {
@@ -170,12 +181,15 @@ func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, li
 			due = append(due, p)
 		}
 	}
-	slices.SortFunc(due, func(a, b *pendingRow) int { return cmp.Compare(b.seq, a.seq) })
+	slices.SortFunc(due, func(a, b *pendingRow) int {
+		return cmp.Or(a.refusedAt.Compare(b.refusedAt), cmp.Compare(b.seq, a.seq))
+	})
 	keys := make([][]byte, min(len(due), limit))
 	for i := range keys {
 		keys[i] = due[i].pk
 	}
 	var unpaid []*batchItem
+	var payerErr error
 	v := c.Tables.DB.View()
 	err = c.reload(ctx, v, q, keys, func(p *pendingRow, r *unfilledRow) {
 		switch item := (&batchItem{q, p, r.text, p.vector}); {
@@ -183,24 +197,21 @@ func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, li
 			c.refuse(item, fmt.Sprintf("it is longer than %d bytes", model.MaxTextBytes))
 		case p.charged:
 			items = append(items, item)
-		default:
+		case payerErr == nil:
+			p.payer, payerErr = c.payerOf(ctx, v, q.owner, r)
 			unpaid = append(unpaid, item)
 		}
 	})
 	v.Release()
-	if err != nil || len(unpaid) == 0 {
+	if err = cmp.Or(err, payerErr); err != nil {
 		return items, err
 	}
-	paid, err := c.charge(ctx, h, q.owner, len(unpaid))
-	for _, item := range unpaid[:paid] {
-		item.row.charged = true
-	}
-	return append(items, unpaid[:paid]...), err
+	return append(items, c.chargeAll(ctx, h, unpaid)...), nil
 }
 
 // forgetDropped empties the queue of a dropped or erased user, whose rows may still be stored.
 func (c *column) forgetDropped(q *ownerQueue) (dropped bool, err error) {
-	if _, isGroup := q.owner.Group(); isGroup || q.owner == "" {
+	if !isUser(q.owner) {
 		return false, nil
 	}
 	account, err := c.Account(q.owner)
@@ -208,7 +219,7 @@ func (c *column) forgetDropped(q *ownerQueue) (dropped bool, err error) {
 		return false, err
 	}
 	clear(q.pending)
-	q.scanning, q.hasChanges = false, false
+	q.scanning, q.hasChanges, q.skipped = false, false, skippedRows{}
 	return true, nil
 }
 
@@ -234,43 +245,6 @@ func (c *column) unchanged(ctx context.Context, items []*batchItem) []*batchItem
 	return slices.DeleteFunc(slices.Clone(items), func(item *batchItem) bool {
 		return !current[item.row]
 	})
-}
-
-// charge counts up to n calls against an owner's limit. With an error, it has counted fewer.
-func (c *column) charge(ctx context.Context, h *model.Handle, owner ident.UserID, n int) (
-	paid int, err error,
-) {
-	if owner == "" || c.shares == nil {
-		return n, nil
-	}
-	payer := session.Identity{Caller: owner, Role: ident.RoleUser}
-	if group, ok := owner.Group(); ok {
-		payer = server
-		payer.Group = group
-	} else if account, err := c.Account(owner); err != nil {
-		return 0, err
-	} else if account.Role != ident.RoleUser {
-		return n, nil
-	}
-	taken := 0
-	for ; taken < n; taken++ {
-		if err = c.shares.Take(string(owner), shareEvents); err != nil {
-			break
-		}
-	}
-	for paid = taken; paid > 0; paid /= 2 {
-		refused := h.PaidBy(payer).Charge(ctx, paid)
-		if refused == nil {
-			break
-		}
-		if err = refused; !fault.Is(err, fault.RateLimitExceeded) {
-			paid = 0
-		}
-	}
-	for range taken - paid {
-		c.shares.Refund(string(owner))
-	}
-	return paid, err
 }
 
 // embed gets the vectors of items, or postpones or refuses single texts. It returns a failure that

@@ -34,7 +34,8 @@ type columnKey struct {
 // column is the work on one column in one shard.
 //
 // Invariant: every row that lacks a vector, and whose text was not refused nor its owner dropped,
-// is pending, or has a change after its queue's cursor or the journal's, or lies ahead of a scan.
+// is pending or skipped, or has a change after its queue's cursor or the journal's, or lies ahead
+// of a scan.
 type column struct {
 	*Filler
 	pause
@@ -61,7 +62,8 @@ type ownerQueue struct {
 	scanPause  pause  // separate, so that an unreadable segment does not hold up new rows
 
 	pending     map[string]*pendingRow // by primary key
-	heldVectors int                    // how many of them were given a vector to hold
+	skipped     skippedRows
+	heldVectors int // how many of them were given a vector to hold
 }
 
 // pendingRow is a row that had a text and no vector when it was last read.
@@ -74,6 +76,8 @@ type pendingRow struct {
 	length int
 
 	due       time.Time
+	payer     payer     // set before each charge
+	refusedAt time.Time // when a charge last failed
 	charged   bool
 	failures  int         // of the model
 	conflicts int         // failures to write the vector

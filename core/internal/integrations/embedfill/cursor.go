@@ -43,8 +43,11 @@ func (f *Filler) loadCursors(shard ident.ShardID) (document cursorDocument, err 
 func (c *column) safeCursor() (cursor clock.Seq, ok bool) {
 	cursor = c.cursor
 	for _, q := range c.owners {
-		if q.scanning {
+		if q.scanning || q.skipped.scanned {
 			return 0, false
+		}
+		if q.skipped.first != 0 {
+			cursor = min(cursor, q.skipped.first-1)
 		}
 		if q.hasChanges {
 			cursor = min(cursor, q.cursor)

@@ -197,10 +197,10 @@ func TestFill_leavesHalfOfTheCalls(t *testing.T) {
 	f.awaitFilled(alice, "notes")
 }
 
-func TestFill_groupPaysForItsRows(t *testing.T) {
+func TestFill_groupPaysForRowsOfABackEnd(t *testing.T) {
 	f := start(t, engine.Options{Models: engine.ModelOptions{CallsPerHour: 4}})
 	f.Run(root, "GRANT EXECUTE ON MODEL mini TO user; CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'bob'")
-	f.insertTexts(bob, "room.notes", "text", 3)
+	f.insertTexts(root, "room.notes", "text", 3)
 	f.pass(time.Minute)
 	testkit.Eventually(t, "half of the calls", func() bool { return f.unfilled(bob, "room.notes") <= 1 })
 	f.Want(bob, "2", "SELECT COUNT(e) FROM app.room.notes")

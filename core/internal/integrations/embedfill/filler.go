@@ -5,6 +5,7 @@
 //
 //   - find.go finds the rows that have a text and no vector. It scans a new column once, and then
 //     follows the shard's journal, so writers don't have to report anything.
+//   - payer.go charges the writer of each text, and skipped.go passes over those who must wait.
 //   - batch.go sends texts that have stopped changing to the model, and handles its failures.
 //   - store.go writes a vector if the row still has the text that was sent.
 //   - cursor.go stores how far the journal has been dealt with, which saves the next leader a scan.
@@ -65,7 +66,7 @@ type Dependencies struct {
 type Filler struct {
 	Dependencies
 	seed maphash.Seed
-	// shares limits filling to half of each owner's calls. It is nil if those have no limit.
+	// shares limits filling to half of each payer's calls. It is nil if those have no limit.
 	shares *ratelimit.Buckets
 
 	snapshot *catalog.Snapshot
@@ -233,7 +234,7 @@ func (f *Filler) publishStatus() {
 	for _, c := range f.columns {
 		used[c.definition().Embed.Model] = true
 		for _, q := range c.owners {
-			status.Pending += int64(len(q.pending))
+			status.Pending += int64(len(q.pending) + q.skipped.count)
 			f.heldVectors += min(q.heldVectors, len(q.pending))
 		}
 	}

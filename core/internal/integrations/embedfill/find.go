@@ -168,6 +168,9 @@ func (c *column) findRows(ctx context.Context, q *ownerQueue) (progressed bool, 
 	if len(c.owners) > manyOwners {
 		limit = maxPendingOfMany
 	}
+	if q.hasChanges && len(q.pending) >= limit || q.scanning && len(q.pending) >= limit/2 {
+		q.skipWaiting(c.now())
+	}
 	readsChanges := q.hasChanges && len(q.pending) < limit
 	scans := q.scanning && len(q.pending) < limit/2 && !c.now().Before(q.scanPause.until)
 	if !readsChanges && !scans {

@@ -43,7 +43,7 @@ func (c *column) storeAll(ctx context.Context, batch []*batchItem) {
 }
 
 // postpone schedules another attempt to write a vector. It keeps the vector if there is room, and
-// otherwise the owner is charged again.
+// otherwise the payer is charged again.
 func (c *column) postpone(item *batchItem) {
 	p := item.row
 	p.conflicts++

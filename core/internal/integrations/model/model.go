@@ -81,13 +81,13 @@ type Caller struct {
 	Rights session.Identity
 	// GroupRole is the acting user's role in Rights.Group, if any.
 	GroupRole ident.MemberRole
-	// Payer has sent the statement. The call counts against its acting user, or else its group.
+	// Payer has sent the statement. The call counts against its PaidBy, or else its group.
 	Payer session.Identity
 }
 
 // budget returns whose limit a call counts against, or "" for a back end's own call.
 func (c *Caller) budget() ident.UserID {
-	if user := c.Payer.Acting(); user != "" || c.Payer.Group == "" {
+	if user := c.Payer.PaidBy(); user != "" || c.Payer.Group == "" {
 		return user
 	}
 	return c.Payer.Group.Owner()
