@@ -124,6 +124,7 @@ func (c *conflation) follow(ctx context.Context, most int) (whole bool, err erro
 		if n%ctxEvery == 0 && ctx.Err() != nil {
 			return false, ctx.Err()
 		}
+		c.rowsRead++
 		entry := changes.Entry()
 		if entry.Seq > c.goal {
 			return true, nil

@@ -263,6 +263,7 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 
 // matchChange decodes the current change, and reports whether its row matches before and after.
 func (g *glance) matchChange(changes *table.Changes, im *images) (was, is bool, err error) {
+	g.rowsRead++
 	if err = im.loadChange(changes, g.query.Table); err == nil {
 		was, err = matches(g.query, im.old, im.before)
 	}
@@ -297,6 +298,7 @@ func (g *glance) each(ctx context.Context, visit func(vals []value.Value) error)
 
 // match decodes a row, as decodeRow does, and reports whether it is there and matches.
 func (g *glance) match(rec row.Record, dst []value.Value) ([]value.Value, bool, error) {
+	g.rowsRead++
 	if rec.Deleted || rec.Seq < g.expired {
 		return dst, false, nil
 	}

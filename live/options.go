@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -262,6 +263,8 @@ type Spec struct {
 	// RunOverlaid is like Query.Rerun.Incremental.Run, but reads the rows of overlay in place of
 	// the stored ones. If it is nil, a re-evaluated query resumes only if nothing has changed.
 	RunOverlaid overlaidRun
+	// Meter, if not nil, measures the reads that Poll makes. The engine sets it.
+	Meter cost.Meter
 }
 
 type overlaidRun = func(ctx context.Context, v *store.View, overlay *writeset.Set,

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -44,6 +45,8 @@ type reading struct {
 	view    *store.View
 	applied clock.Seq // what the view holds of the shard
 	expired clock.Seq // rows with a lower seq have expired
+
+	rowsRead int64 // rows and changes
 }
 
 // read lets a subscription that is not live do a piece of its work, with no
@@ -53,9 +56,28 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 		return nil
 	}
 	defer s.hub.reads.Done()
+	return s.failed(ctx, s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
+		err := s.readState(ctx, now, most, usage)
+		for _, m := range s.out {
+			switch m := m.(type) {
+			case Batch:
+				usage.RowsReturned += int64(len(m.Rows))
+			case Changed:
+				usage.RowsReturned++
+			}
+		}
+		return err
+	}))
+}
+
+// compute runs work in the subscriber's share of the processors, and at the subscriber's cost.
+func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
 	defer task.Pause()
-	return s.failed(ctx, s.readState(ctx, now, most))
+	if s.meter == nil {
+		return work(ctx, new(cost.Usage))
+	}
+	return s.meter.Measure(ctx, work)
 }
 
 // failed does what an error of reading asks for, and returns ctx's.
@@ -88,12 +110,13 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	return nil
 }
 
-func (s *Subscription) readState(ctx context.Context, now state, most int) error {
+func (s *Subscription) readState(ctx context.Context, now state, most int, u *cost.Usage) error {
 	r, err := s.open()
 	if err != nil {
 		return err
 	}
 	defer r.view.Release()
+	defer func() { u.RowsRead += r.rowsRead }()
 	switch now {
 	case resuming:
 		return r.resume(ctx)

@@ -85,6 +85,7 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 		if r.query.Table.TTL > 0 && seq > r.applied {
 			break
 		}
+		r.rowsRead++
 		told := len(p.events)
 		if err := p.remove(&im, seq); err != nil {
 			return err

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -177,10 +179,10 @@ func (r *keptResult) next(
 	if most = r.bound(most); most > r.most || first || !r.rests() {
 		r.memory.Transfer(s.payer)
 		r.rerun = cmp.Or(s.kept.ownRerun, r.query.Rerun)
-		err := r.refresh(ctx, s.owner, max(most, r.most), first)
-		if err != nil && most < r.most && ctx.Err() == nil {
+		err := r.refresh(ctx, s, max(most, r.most), first)
+		if err != nil && most < r.most && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) {
 			// The cause may lie in the rows that another subscriber has added to the window.
-			err = r.refresh(ctx, s.owner, most, first)
+			err = r.refresh(ctx, s, most, first)
 		}
 		if err != nil {
 			return answer{}, err
@@ -207,16 +209,21 @@ func (r *keptResult) rests() bool {
 	return r.cur != nil && (r.resting || r.touched <= r.pos)
 }
 
-// refresh makes the version of the present view, with up to most entries. The subscriber owner is
+// refresh makes the version of the present view, with up to most entries. The subscriber s is
 // charged for the time. Unless first is set, another view that has all published changes will do.
-func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int, first bool) error {
-	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: owner, Role: ident.RoleUser})
+func (r *keptResult) refresh(ctx context.Context, s *Subscription, most int, first bool) error {
+	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: s.owner, Role: ident.RoleUser})
 	if err != nil {
 		return err
 	}
 	defer slot.Release()
-	ctx, task := r.hub.scheduler.Start(ctx, owner)
-	defer task.Pause()
+	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
+		return r.update(ctx, most, first, usage)
+	})
+}
+
+// update does the work of refresh.
+func (r *keptResult) update(ctx context.Context, most int, first bool, usage *cost.Usage) error {
 	if k, ok := r.keeper.(*incremental); ok {
 		k.plan = r.rerun.Incremental
 		k.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
@@ -236,6 +243,8 @@ func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int, 
 		g.family, g.needed = r.family, needed
 	}
 	entries, more, err := r.keeper.keep(ctx, g, r.since, most)
+	usage.RowsRead += g.rowsRead
+	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead) // the others were already there
 	if err != nil {
 		r.keeper, r.since = r.newKeeper(), 0
 		if k, ok := r.keeper.(*incremental); ok && r.cur != nil && k.plan.Total == nil {
@@ -373,6 +382,8 @@ type glance struct {
 	applied clock.Seq       // what the view holds of the shard
 	expired clock.Seq       // rows of query.Table with a lower seq have expired
 	memory  *memory.Account // of the result
+
+	rowsRead int64 // apart from those that the query engine reads
 
 	rerun   *predicate.Rerun // that computes a whole re-evaluated result
 	members memberChanges    // since the previous update

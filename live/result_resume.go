@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -54,8 +55,18 @@ func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq)
 		return nil, err
 	}
 	defer slot.Release()
-	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
-	defer task.Pause()
+	var past *version
+	err = s.compute(ctx, func(ctx context.Context, usage *cost.Usage) (err error) {
+		if past, err = k.rebuild(ctx, s, cursor); past != nil {
+			usage.RowsReturned = int64(len(past.entries))
+		}
+		return err
+	})
+	return past, err
+}
+
+// rebuild does the work of versionAt.
+func (k *kept) rebuild(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
 	g, err := k.result.open()
 	if err != nil {
 		return nil, err

@@ -178,6 +178,7 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
+		r.rowsRead++
 		r.sub.snap.choice.budget--
 		goOn := true
 		rec, found, err := r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -81,6 +82,7 @@ type Subscription struct {
 	mayResume func(clock.Seq) (bool, error) // see Spec
 	onEnd     func()                        // likewise
 	reader    bool                          // likewise
+	meter     cost.Meter                    // likewise
 
 	// Of the goroutine that polls.
 	polling atomic.Bool
@@ -115,7 +117,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		sql: spec.SQL, table: spec.Query.Table.ID, opts: spec.Options, budget: spec.Budget,
 		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1, payer: spec.Payer,
 		state: loading, snap: newSnapshot(spec.Options.LastRows), mayResume: spec.MayResume,
-		reader: spec.Reader,
+		reader: spec.Reader, meter: spec.Meter,
 	}
 	if spec.Options.From != nil {
 		s.state = resuming

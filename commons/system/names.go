@@ -72,8 +72,12 @@ const (
 	TopicLetters Table = "topic_dead_letters"
 	Usage        Table = "usage"
 	Erasures     Table = "erasures"
+	ModelUsage   Table = "model_usage"
 
 	PushSubscriptions Table = "push_subscriptions"
+
+	StatementStats Table = "statement_stats"
+	UserStats      Table = "user_stats"
 
 	StrangerAccess  Table = "stranger_access"
 	UpgradeWarnings Table = "upgrade_warnings"

@@ -92,6 +92,8 @@ var (
 	KeptModels = newKept(93, "models")
 	// KeptModelBudgets has an owner's recent calls of models, in the owner's shard.
 	KeptModelBudgets = newKept(90, "model_budgets")
+	// KeptModelUsage has an owner's tokens by day and model, in the owner's shard.
+	KeptModelUsage = newKept(91, system.ModelUsage)
 
 	// KeptLabels has where the labels of changes were used, with each owner; see package labels.
 	KeptLabels = newKept(96, "labels")

@@ -248,6 +248,15 @@ var systemTables = []*ddl.Table{
 		columnDef{"created_at", value.Timestamp, "when writing of the segment started"},
 		columnDef{"dead_since", value.Timestamp,
 			"when a row in the segment was first updated or deleted"}),
+	systemTable(system.ModelUsage, "Requests to models and their tokens, for the last 100 days. "+
+		"Callers see their own; a dba sees all.", 3,
+		columnDef{"day", value.Date, "day on which the requests began, in UTC"},
+		columnDef{"model", value.Text, "name of the model"},
+		columnDef{"user_id", value.Text, "user or group who pays; ' (visitor)' for all visitors, and " +
+			"' (server)' for requests that were made for nobody"},
+		columnDef{"calls", value.Int64, "number of requests to the provider, including failed ones"},
+		columnDef{"input_tokens", value.Int64, "tokens sent, including cached ones"},
+		columnDef{"output_tokens", value.Int64, "tokens generated, including reasoning"}),
 	systemTable(system.Namespaces, "All namespaces.", 1,
 		columnDef{"name", value.Text, "name of the namespace"},
 		columnDef{"options", value.JSON, "options from the WITH clause"},
@@ -393,6 +402,7 @@ var systemTables = []*ddl.Table{
 		columnDef{"table_name", value.Text, "name of the table"},
 		columnDef{"table_type", value.Text, "BASE TABLE, VIEW or SYSTEM VIEW"},
 		columnDef{"table_comment", value.Text, "comment on the table"}),
+	statementStatsTable,
 	systemTable(system.Statements, "Supported statements and their syntax.", 1,
 		columnDef{"kind", value.Text, "name of the statement"},
 		columnDef{"area", value.Text, "section of the reference that lists the statement"},
@@ -524,6 +534,7 @@ var systemTables = []*ddl.Table{
 		columnDef{"cold_bytes", value.Int64, "size of the segments that hold the cold rows"},
 		columnDef{"file_bytes", value.Int64,
 			"size of the file contents; reported only for user_files, once for all namespaces"}),
+	userStatsTable,
 	systemTable(system.Users, "User accounts.", 1,
 		columnDef{"id", value.Text, "user id"},
 		columnDef{"role", value.Text, "user, service, dba or monitor"},
@@ -570,7 +581,7 @@ var onlyDBA = map[system.Table]bool{
 	system.Partitions: true, system.Settings: true,
 	system.Nodes: true, system.Schedules: true, system.Shards: true,
 	system.Stats: true, system.Storages: true, system.Erasures: true,
-	system.UpgradeWarnings: true, system.StrangerAccess: true,
+	system.UpgradeWarnings: true, system.StrangerAccess: true, system.StatementStats: true,
 }
 
 // HasFigures reports whether a system table has figures of the server, and nothing of users.

@@ -14,14 +14,15 @@ const (
 )
 
 var modelOptionNames = []string{
-	"api", "url", "name", "secret", "dimensions", "max_tokens", "options",
+	"api", "url", "name", "secret", "dimensions", "max_tokens", "daily_tokens", "options",
 }
 
 // The rows of the table of kinds that are about models.
 var (
 	createModelInfo = KindInfo{Area: areaModel, Text: "CREATE MODEL", Class: Schema, Who: whoDBA,
 		Form: "CREATE [OR REPLACE] MODEL [IF NOT EXISTS] m WITH (api = 'api', url = 'url', " +
-			"name = 'name' [, secret = 'key'] [, dimensions = n] [, max_tokens = n] [, options = 'json'])",
+			"name = 'name' [, secret = 'key'] [, dimensions = n] [, max_tokens = n] " +
+			"[, daily_tokens = n] [, options = 'json'])",
 		Example: "CREATE MODEL mini WITH (api = 'openai', url = 'https://api.openai.com/v1', " +
 			"name = 'text-embedding-3-small', secret = 'sk-example', dimensions = 384)",
 		Note: "See [models](../data/models.md)."}

@@ -109,7 +109,13 @@ func (e *Engine) Run(
 		case *ast.UndoChanges:
 			return x.undoChanges(n)
 		}
-		if err := x.prepare(st.Text); err != nil {
+		err := x.prepare(st.Text)
+		if u := env.Usage; u != nil && u.SQL == st.Text && x.text != nil {
+			if u.Shape = x.text.Shape; err == nil {
+				u.Plan = x.plan.redacted
+			}
+		}
+		if err != nil {
 			return err
 		}
 		return x.start()

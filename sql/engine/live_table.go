@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/opt"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/run"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
@@ -104,6 +105,7 @@ func (x *execution) compileSingleTable(
 		x.narrow(b, &s, q)
 		pathPlanner{x, b, &s}.choosePaths(q, p, r.OrderBy)
 	}
+	q.Plan = run.NewRedactedPlan(st, x.liveOptimizer().Plan(st.Root, expr.FreeIn(st.Exprs()...)))
 	return true
 }
 

@@ -28,6 +28,7 @@ type plan struct {
 	layout    expr.Layout
 	indexes   []run.IndexUse
 	bytes     int
+	redacted  *run.RedactedPlan
 
 	query   *run.Query
 	outputs []expr.Eval
@@ -292,8 +293,10 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 	if st.Write != nil {
 		p.write = dml.Compile(c, st, x.engine.Violates, x.engine.openPolicy)
 		p.write.Formulas = x.engine
+		p.redacted = c.RedactedPlan(st, p.write.Query())
 	} else {
 		p.query, p.outputs = c.Query(st.Root, expr.FreeIn(st.Exprs()...)), c.CompileAll(st.Exprs())
+		p.redacted = c.RedactedPlan(st, p.query)
 	}
 	p.embedArgs = c.CompileAll(st.EmbedArgs)
 	for _, t := range st.Tables {

@@ -4,6 +4,8 @@
 package predicate
 
 import (
+	"fmt"
+
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -72,6 +74,9 @@ type Query struct {
 	Lo, Hi []byte
 	// Path, if not nil, finds the rows faster than Lo and Hi do.
 	Path *Path
+	// Plan gives the lines of EXPLAIN for the same SELECT, with ? for each value. It may be nil,
+	// and always is in a Rerun.
+	Plan fmt.Stringer
 	// Project appends the projected values of a row to dst. Nil in Groups and in a
 	// Rerun.
 	Project func(dst, row []value.Value) ([]value.Value, error)

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -77,14 +78,15 @@ type Env struct {
 	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account
+	// Usage, if not nil, receives the cost of the execution, even if that fails.
+	Usage *cost.Usage
 
 	// Counters gives out the values of AUTO_INCREMENT counters; nil refuses to.
 	Counters Counters
 
 	// FileLinks signs the links of FILE_URL; nil refuses that function.
 	FileLinks FileLinks
-	// Embeddings has the values of EMBED; nil refuses that function. It is a pointer because one
-	// more word would put every statement's Env in a larger size class.
+	// Embeddings has the values of EMBED; nil refuses that function.
 	Embeddings *Embeddings
 	// Target is the owner whose rows an UPDATE or DELETE of ns.*.t changes in this execution.
 	Target ident.UserID

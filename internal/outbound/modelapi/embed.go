@@ -29,12 +29,6 @@ const (
 	Query                   // a question to search by
 )
 
-// Usage is the number of tokens that the service counted, or zero if it reported none.
-type Usage struct {
-	InputTokens  int64 // including cached ones
-	OutputTokens int64 // including reasoning
-}
-
 // Embeddings is the result of Embed.
 type Embeddings struct {
 	Vectors [][]float32 // in the order of the texts

@@ -37,6 +37,9 @@ type Answer struct {
 	Finish        FinishReason
 	ServiceReason string // the service's own name for Finish
 	Usage         Usage
+	// UncountedBytes is the size of the output, with reasoning and tool calls, if the service sent no
+	// final count of its tokens. It is set after an error too.
+	UncountedBytes int
 }
 
 // protocol is how an API generates answers.
@@ -87,10 +90,11 @@ func (m Model) Generate(ctx context.Context, client *http.Client, prompt Prompt,
 }
 
 func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delta) error) (
-	Answer, error,
+	result Answer, _ error,
 ) {
 	s := &stream{reader: newEventReader(body), api: m.API,
 		decoder: decoder{limit: maxAnswerBytes, needsEnd: true}}
+	defer func() { result.UncountedBytes = s.uncountedBytes() }()
 	for {
 		e, err := s.next()
 		var failure *Error

@@ -147,6 +147,7 @@ func (b *binder) recursiveOperands(op *syntax.SetOp, c *boundCTE, outer *scope) 
 			}
 			widened = widened || len(steps) > 0 && !t.Equal(old.Type)
 			c.types[i] = expr.Column(old.Index, t, column.label, false)
+			c.types[i].Unnamed = column.isUnnamed()
 		}
 	}
 	return anchors, steps, widened

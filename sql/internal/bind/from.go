@@ -259,11 +259,15 @@ func (b *binder) namedSource(
 		}
 		e := exprs[i]
 		named.expr = expr.Column(e.Index, e.Type, alias.Name+"."+named.name, e.NotNull)
+		named.expr.Unnamed = named.isUnnamed()
 		named.expr.Source, named.textIndex = e.Source, c.searchIndex()
 		src.columns = append(src.columns, named)
 	}
 	return src
 }
+
+// isUnnamed reports whether the column's label is the text of its expression.
+func (c *column) isUnnamed() bool { return c.span != syntax.Span{} }
 
 func exprsOf(columns []*column) []*expr.Expr {
 	exprs := make([]*expr.Expr, len(columns))
@@ -402,7 +406,7 @@ func (b *binder) mergeColumns(
 	for _, pair := range slices.Compact(pairs) {
 		c := sides[lead][pair[lead]]
 		if kind == syntax.FullJoin {
-			c = &column{name: c.name, label: c.label,
+			c = &column{name: c.name, label: c.label, span: c.span,
 				expr: b.Coalesce([]*expr.Expr{c.expr, right[pair[1]].expr})}
 		}
 		merged, sides[0][pair[0]], sides[1][pair[1]] = append(merged, c), nil, nil

@@ -236,7 +236,7 @@ func (b *binder) combineQueries(op *rel.SetOp, name string, operands []*query) *
 	}
 	out := &query{node: b.node(op, inputs...)}
 	for i, c := range first.columns {
-		columns[i].Name = c.label
+		columns[i].Name, columns[i].Unnamed = c.label, c.isUnnamed()
 		out.columns = append(out.columns,
 			&column{name: c.name, label: c.label, span: c.span, expr: columns[i]})
 	}

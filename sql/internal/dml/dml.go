@@ -99,6 +99,9 @@ func Compile(c *run.Compiler, st *rel.Statement, check Checker, openPolicy OpenP
 	return p
 }
 
+// Query returns the query that finds the rows to write, or nil for INSERT ... VALUES.
+func (p *Plan) Query() *run.Query { return p.query }
+
 func compileValues(c *run.Compiler, list []*expr.Expr) []expr.Eval {
 	evals := make([]expr.Eval, len(list))
 	for i, e := range list {

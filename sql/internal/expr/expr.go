@@ -40,6 +40,7 @@ type Expr struct {
 	NotNull bool // never evaluates to NULL
 	Literal bool // an OpArg that is written in the statement
 	Hex     bool // a hexadecimal literal
+	Unnamed bool // a column whose Name is the text of its expression, which may contain values
 	Type    Type
 	Args    []*Expr
 	Index   int

@@ -11,24 +11,25 @@ import (
 // maxFormatted bounds the text of an expression, in bytes.
 const maxFormatted = 400
 
-// Format returns e as EXPLAIN shows it, with the given values for its arguments. Conversions
-// that the Builder inserted are left out.
-func Format(e *Expr, args []value.Value) string {
-	p := printer{args: args}
-	p.print(e, false)
-	return fault.Excerpt(p.out.String(), maxFormatted)
-}
-
-// FormatAll formats expressions and joins them with sep.
+// FormatAll joins expressions with sep as EXPLAIN shows them, with the given values for their
+// arguments. Conversions that the Builder inserted are left out.
 func FormatAll(list []*Expr, sep string, args []value.Value) string {
 	p := printer{args: args}
 	p.list(list, sep, false)
 	return fault.Excerpt(p.out.String(), maxFormatted)
 }
 
+// FormatRedacted is FormatAll with ? in place of each value.
+func FormatRedacted(list []*Expr, sep string) string {
+	p := printer{redacted: true}
+	p.list(list, sep, false)
+	return fault.Excerpt(p.out.String(), maxFormatted)
+}
+
 type printer struct {
-	out  strings.Builder
-	args []value.Value
+	out      strings.Builder
+	args     []value.Value
+	redacted bool
 }
 
 func (p *printer) write(s string) { p.out.WriteString(s) }
@@ -51,6 +52,10 @@ func (p *printer) call(name string, args []*Expr) {
 // print writes e, in parentheses if it is nested in an operator and is an operator itself.
 func (p *printer) print(e *Expr, nested bool) {
 	if p.out.Len() > maxFormatted {
+		return
+	}
+	if p.redacted && (e.Op == OpConst || e.Op == OpArg || e.Unnamed) {
+		p.write("?")
 		return
 	}
 	switch e.Op {

@@ -16,7 +16,9 @@ import (
 type explainer struct {
 	c           *Compiler
 	x           *Execution
+	redacted    bool // values are shown as ?, and x has neither arguments nor tables
 	steps       []result.Step
+	bytes       int // of the steps
 	suggestions []string
 	shown       map[any]bool // subqueries and CTEs
 }
@@ -25,7 +27,11 @@ type explainer struct {
 // With Options.Analyze, x must have run it. Errors go to x.
 func (c *Compiler) Explain(x *Execution, q *Query, outputs []*expr.Expr) []result.Step {
 	e := &explainer{c: c, x: x, shown: make(map[any]bool)}
-	e.node(q.Node, 0)
+	return e.explain(q.Node, outputs)
+}
+
+func (e *explainer) explain(root *rel.Node, outputs []*expr.Expr) []result.Step {
+	e.node(root, 0)
 	e.subqueries(outputs, 0)
 	for _, s := range e.suggestions {
 		e.steps = append(e.steps, result.Step{Text: s})
@@ -35,12 +41,15 @@ func (c *Compiler) Explain(x *Execution, q *Query, outputs []*expr.Expr) []resul
 
 func (e *explainer) add(step result.Step, depth int) {
 	step.Depth = depth
-	e.x.Grow(len(step.Text) + 2*depth)
+	size := len(step.Text) + 2*depth
+	if e.bytes += size; !e.redacted {
+		e.x.Grow(size)
+	}
 	e.steps = append(e.steps, step)
 }
 
 func (e *explainer) node(n *rel.Node, depth int) {
-	if !e.x.Tick() {
+	if !e.x.Tick() || e.redacted && e.bytes > maxRedactedPlan {
 		return
 	}
 	var step result.Step
@@ -58,6 +67,9 @@ func (e *explainer) node(n *rel.Node, depth int) {
 		e.choice(n, depth+1)
 		return
 	case *rel.Scan:
+		if e.redacted {
+			break
+		}
 		cold, ok, err := e.c.scans[n].ColdStep(&e.x.Frame, &e.x.Sources[op.Table.Number])
 		if e.x.Fail(err); ok {
 			e.add(cold, depth+1)
@@ -97,13 +109,18 @@ func (e *explainer) subqueries(exprs []*expr.Expr, depth int) {
 }
 
 func (e *explainer) list(exprs []*expr.Expr, sep string) string {
+	if e.redacted {
+		return expr.FormatRedacted(exprs, sep)
+	}
 	return expr.FormatAll(exprs, sep, e.x.Args)
 }
+
+func (e *explainer) format(one *expr.Expr) string { return e.list([]*expr.Expr{one}, "") }
 
 func (e *explainer) order(order []rel.Order) string {
 	terms := make([]string, len(order))
 	for i, o := range order {
-		if terms[i] = expr.Format(o.Expr, e.x.Args); o.Desc {
+		if terms[i] = e.format(o.Expr); o.Desc {
 			terms[i] += " DESC"
 		}
 	}
@@ -144,6 +161,9 @@ func (e *explainer) describe(n *rel.Node) string {
 		}
 		return "Sort: " + e.order(op.OrderBy)
 	case *rel.Limit:
+		if e.redacted {
+			return "Limit: ?"
+		}
 		var c Compiler
 		limit, f := c.rowRange(op), e.x.Fork()
 		f.Allocate(c.Layout)

@@ -18,7 +18,7 @@ func (x *Execution) Scorer(m *expr.Match, query string) func(row []value.Value) 
 // matchStep describes a scan of the rows that a word search finds.
 func (e *explainer) matchStep(op *rel.Scan) result.Step {
 	step := result.Step{Table: op.Table.Def.FullName(), Access: result.AccessRange,
-		Key: op.Match.Match().Index.Name, Range: expr.Format(op.Match, e.x.Args)}
+		Key: op.Match.Match().Index.Name, Range: e.format(op.Match)}
 	step.Text = "Word search in " + step.Table + " by " + step.Key + ": " + step.Range
 	if op.ByScore {
 		step.Text += ", best first"
@@ -30,7 +30,7 @@ func (e *explainer) matchStep(op *rel.Scan) result.Step {
 		// WHERE MATCH ... is bound as MATCH ... <> 0, which the search implies.
 		if c.Op != expr.OpCompare || c.Cmp != expr.Ne || c.Args[0] != op.Match {
 			filters = append(filters, c)
-		} else if bound := expr.Format(c.Args[1], e.x.Args); bound != "0" {
+		} else if !e.redacted && e.format(c.Args[1]) != "0" {
 			filters = append(filters, c)
 		}
 	}

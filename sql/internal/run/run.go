@@ -52,6 +52,8 @@ type Execution struct {
 	pacer   *pacer          // of the iterators that are being created
 	stats   map[*rel.Node]*stats
 	files   *fileSearch // nil until OpenFileSearch
+
+	rowsReported int64 // the part of RowsRead that Env.Usage has
 }
 
 // Start allocates the frame, whose other fields must be set.
@@ -72,6 +74,10 @@ func (x *Execution) Close() (err error) {
 	}
 	for it := x.choices; it != nil; it = it.next {
 		err = errors.Join(err, it.close())
+	}
+	if x.RowsRead > x.rowsReported && x.Env.Usage != nil {
+		x.Env.Usage.RowsRead += x.RowsRead - x.rowsReported
+		x.rowsReported = x.RowsRead
 	}
 	return err
 }

@@ -40,5 +40,8 @@ func (c *Cursor) systemRows() ([][]value.Value, error) {
 			return lister.MembersOf(f.Ctx, id.Str())
 		}
 	}
+	if lister, ok := f.Env.System.(usageLister); ok && c.spec.usage != nil {
+		return c.usageRows(lister)
+	}
 	return f.Env.System.SystemRows(f.Ctx, system.Table(c.spec.Table.Def.Name))
 }

@@ -21,6 +21,7 @@ type Spec struct {
 	locks  bool
 	group  expr.Eval // see compileGroup
 	query  expr.Eval // of Match
+	usage  *usageFilter
 
 	// Positions in the stored table. The early columns are decoded for every row, and the
 	// late ones only for rows that pass the filters.
@@ -74,6 +75,7 @@ func Compile(c *expr.Compiler, s *rel.Scan, ranges *Ranges, constraints map[int]
 		spec.compileConditions(c, constraints)
 	}
 	spec.compileGroup(c, constraints[0])
+	spec.compileUsage(c, constraints)
 	return spec
 }
 
