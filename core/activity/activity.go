@@ -1,10 +1,12 @@
-// Package activity tracks this node's running and slow statements, and implements KILL QUERY. What
-// it tells has no values in it, which are users' data.
+// Package activity tracks this node's running and slow statements, and implements KILL QUERY. Steps of
+// procedures and updates of live queries pass through it too, and it hands the cost of each to the
+// meter. Its listings contain no values, which are users' data.
 //
 // It owns no goroutine. A Board is safe for concurrent use.
 package activity
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -17,12 +19,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Process is a statement that runs. Nothing but its place on the Board changes after Enter.
+// Process is a statement that runs. Only Cost and its place on the Board change after Enter.
 type Process struct {
 	Number    int64            // of the statement, since the node was started
 	ID        session.Identity // who has sent it, and for whom
@@ -33,6 +36,8 @@ type Process struct {
 	Trace     trace.Context
 	Began     time.Time
 	Cancel    context.CancelFunc // ends its context
+	Parent    *Process           // the CALL of a step; nil for others
+	Cost      meter.Call
 
 	killed         atomic.Bool
 	erased         atomic.Bool // it is about an erased user, and is not to be remembered
@@ -44,14 +49,22 @@ type Process struct {
 // Killed reports whether Kill was called. A nil process never was.
 func (p *Process) Killed() bool { return p != nil && p.killed.Load() }
 
+// internalKinds has the kinds under which work is listed that is not a statement of its own.
+var internalKinds = [...]string{meter.Live: "LIVE QUERY", meter.Procedure: "PROCEDURE STEP"}
+
 // Board has the statements that run on a node. Every statement comes by here, so that it is a few
 // lists, each with a lock of its own, and all else is left to who looks.
 type Board struct {
+	// Meter has the totals by statement and by user. It is for the engine's own use.
+	Meter *meter.Meter
+
 	opts  Options
 	lists [lists]list
 	slow  slow
 	took  []histogram.Durations // by kind; 0 is for what did not come to a statement
 	codes map[fault.Code]*atomic.Int64
+
+	internalTook [len(internalKinds)]histogram.Durations
 }
 
 // Options configure a Board.
@@ -74,7 +87,7 @@ type list struct {
 func NewBoard(o Options) *Board {
 	b := &Board{
 		opts: o, took: make([]histogram.Durations, len(dialect.Kinds())+1),
-		codes: make(map[fault.Code]*atomic.Int64),
+		codes: make(map[fault.Code]*atomic.Int64), Meter: meter.New(max(o.Node, ident.SingleNode)),
 	}
 	for _, i := range fault.Table() {
 		b.codes[i.Code] = new(atomic.Int64)
@@ -100,11 +113,30 @@ func (b *Board) Enter(p *Process) {
 
 // End removes a statement that has ended, and notes how. code is "" for success.
 func (b *Board) End(p *Process, code fault.Code) {
-	b.Leave(p)
+	defer b.Leave(p) // last, so that Erase finds either the process or its records
 	took := time.Since(p.Began)
-	b.count(p.Statement.Kind, took, code)
-	if b.opts.Slow > 0 && took > b.opts.Slow && !waits(p.Statement) {
+	if source := p.Cost.Source; internalKinds[source] != "" {
+		b.internalTook[source].Observe(took)
+	} else {
+		b.count(p.Statement.Kind, took, code)
+	}
+	if took -= p.Cost.Waited; waits(p.Statement) {
+		took = 0
+	}
+	if b.opts.Slow > 0 && took > b.opts.Slow {
 		b.noteSlow(p, took, code)
+	}
+	if b.Meter == nil {
+		return
+	}
+	if p.erased.Load() {
+		p.Cost.User = ""
+	}
+	b.Meter.Record(&p.Cost, &meter.Outcome{
+		Kind: p.Statement.Kind, Namespace: p.Namespace, Began: p.Began, Took: took, Failed: code != "",
+	})
+	if p.erased.Load() { // perhaps only since the check above
+		b.Meter.Forget(p.Cost.User)
 	}
 }
 
@@ -125,6 +157,20 @@ func (b *Board) Took() map[dialect.Kind]histogram.Counts {
 	for k := range b.took {
 		if c := b.took[k].Counts(); c.Total() > 0 {
 			all[dialect.Kind(k)] = c
+		}
+	}
+	return all
+}
+
+// Durations is Took by the names of the kinds, including live queries and the steps of procedures.
+func (b *Board) Durations() map[string]histogram.Counts {
+	all := make(map[string]histogram.Counts)
+	for kind, c := range b.Took() {
+		all[kind.String()] = c
+	}
+	for source, kind := range internalKinds {
+		if c := b.internalTook[source].Counts(); c.Total() > 0 {
+			all[kind] = c
 		}
 	}
 	return all
@@ -176,13 +222,14 @@ type Running struct {
 // maxText bounds the text of a statement in what is told, in bytes.
 const maxText = 2048
 
-// processes returns the running statements of a user, or all for "".
+// processes returns the running statements of a user, or all for "". A user's own don't include
+// steps, since the right to call a procedure is not the right to read it.
 func (b *Board) processes(of ident.UserID) (found []*Process) {
 	for i := range b.lists {
 		l := &b.lists[i]
 		l.mu.Lock()
 		for p := l.first; p != nil; p = p.next {
-			if of == "" || p.ID.Caller == of {
+			if of == "" || p.ID.Caller == of && p.Parent == nil {
 				found = append(found, p)
 			}
 		}
@@ -208,7 +255,8 @@ func (b *Board) List(of ident.UserID) (all []Running) {
 func (b *Board) running(p *Process) Running {
 	return Running{
 		ID: ident.NewQueryID(b.opts.Node, p.Number), Node: max(b.opts.Node, ident.SingleNode),
-		User: p.ID.Caller, ActingFor: actingFor(p.ID), Kind: p.Statement.Kind.String(),
+		User: p.ID.Caller, ActingFor: actingFor(p.ID),
+		Kind:      cmp.Or(internalKinds[p.Cost.Source], p.Statement.Kind.String()),
 		Text:      dialect.WithoutValues(p.Statement.Text, maxText, false),
 		Namespace: p.Namespace, Remote: p.Remote, RequestID: p.RequestID, Trace: p.Trace.ID(),
 		Began: p.Began,
@@ -239,6 +287,7 @@ func (b *Board) Kill(id ident.QueryID, may func(ident.UserID) bool) (of ident.Us
 	if p == nil || !may(p.ID.Caller) {
 		return "", false
 	}
+	p = cmp.Or(p.Parent, p)
 	p.killed.Store(true)
 	p.Cancel()
 	return p.ID.Caller, true

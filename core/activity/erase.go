@@ -26,17 +26,20 @@ func (t *Took) redactRequestID(user ident.UserID) {
 
 // Erase removes the slow statements that mention a user, and returns their number. Statements that
 // are still running and mention the user won't be added when they end. Other statements stay; see
-// redactRequestID.
+// redactRequestID. It also removes the user's totals.
 func (b *Board) Erase(user ident.UserID) int {
 	for _, p := range b.processes("") {
 		t := Took{Running: b.running(p), actingUser: p.ID.As}
-		if t.mentions(user) {
+		if t.mentions(user) || p.Statement.As == user || p.ID.Payer == user {
 			p.erased.Store(true)
 		} else if user.NamedIn(t.RequestID) {
 			b.slow.mu.Lock()
 			p.erasedInRequestID = append(p.erasedInRequestID, user)
 			b.slow.mu.Unlock()
 		}
+	}
+	if b.Meter != nil {
+		b.Meter.Forget(user)
 	}
 	s := &b.slow
 	s.mu.Lock()

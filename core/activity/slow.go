@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -35,7 +36,7 @@ type slow struct {
 func (s *slow) add(p *Process, t Took) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.erased.Load() {
+	if p.erased.Load() || p.Parent != nil && p.Parent.erased.Load() {
 		return
 	}
 	for _, user := range p.erasedInRequestID {
@@ -49,7 +50,7 @@ func (s *slow) add(p *Process, t Took) {
 	s.next = (s.next + 1) % keptSlow
 }
 
-// waits reports whether a statement was asked to wait. Such a statement never counts as slow.
+// waits reports whether a statement was asked to wait. Its time is neither slow nor a cost.
 func waits(s *dialect.Statement) bool {
 	if n, ok := s.Node.(*ast.Consume); ok {
 		return n.Wait > 0
@@ -77,7 +78,7 @@ func (b *Board) Slow(of ident.UserID) (all []Took) {
 	b.slow.mu.Lock()
 	defer b.slow.mu.Unlock()
 	for _, t := range b.slow.ring {
-		if of == "" || t.User == of {
+		if of == "" || t.User == of && t.Kind != internalKinds[meter.Procedure] {
 			all = append(all, t)
 		}
 	}

@@ -44,6 +44,7 @@ func (e *Engine) systemTables(board *activity.Board) *listing.Tables {
 		Processes: remote.NewPoll(e.nodes, "processes", board.List).All,
 		Slow:      remote.NewPoll(e.nodes, "slow", board.Slow).All,
 		Sessions:  remote.NewPoll(e.nodes, "sessions", e.sessions.List).All,
+		Meter:     board.Meter,
 		Owners:    e.Owners, Backups: e.Backups, Flows: e.Flows,
 		Actions: e.actions, Joining: e.joining, Push: e.push,
 		Deny: e.opts.Deny, Signup: e.opts.Signup.AdmitsStrangers(),

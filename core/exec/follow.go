@@ -11,12 +11,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -137,6 +139,10 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
 	spec.Budget, spec.Peer, spec.Ask = sub.Budget, sub.Peer, sub.Ask
+	spec.Meter = &liveMeter{
+		x: x, id: r.id, sql: query, namespace: sub.Namespace, remote: sub.Remote,
+		name: x.Board.Meter.Name(meter.Normalize(query)), plan: spec.Query.Plan,
+	}
 	if spec.Payer = payerOf(r.id); sub.Untrusted {
 		spec.Payer = spec.Payer.Untrusted()
 	}
@@ -301,6 +307,9 @@ func (a *again) run(
 	req := a.req
 	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
 	r.overlay = a.overlay
+	if r.usage, _ = ctx.Value(usageKey{}).(*cost.Usage); r.usage != nil {
+		r.usage.SQL = a.st.Text // the first subscriber may have spelled it differently
+	}
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
 	}

@@ -310,6 +310,8 @@ func (r *run) invoke(
 	if err != nil {
 		return nil, err
 	}
+	r.process.Cost.Name = r.x.Board.Meter.Name("CALL " + p.FullName())
+	r.usage.RowsWritten = 0 // of an earlier attempt
 	id, err := r.x.procedures.Authorize(definitions, p, r.id, member.Role)
 	if err != nil {
 		return nil, err

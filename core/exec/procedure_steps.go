@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
@@ -79,7 +80,8 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	c.owners = make([]namedOwner, len(p.Owners))
 	for i := range p.Steps {
 		step := &p.Steps[i]
-		if last, err = c.runStep(ctx, s, step, i == len(p.Steps)-1); err == nil && step.Owner != nil {
+		last, err = c.measureStep(ctx, s, step, i == len(p.Steps)-1)
+		if err == nil && step.Owner != nil {
 			err = c.nameOwner(step.Owner, last.Returned.Rows[0][0])
 		}
 		if err != nil {
@@ -209,7 +211,7 @@ func isPlaceholder(arg string) bool {
 // runStep runs a step, and returns its result without writes. Unless it is the last step, the
 // result has only the first row.
 func (c *invocation) runStep(
-	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool,
+	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool, usage *cost.Usage,
 ) (*result.Result, error) {
 	r := c.caller
 	if err := r.x.Deny.Check(c.id.Role, step.Statement.Kind, step.Statement.Node); err != nil {
@@ -221,7 +223,7 @@ func (c *invocation) runStep(
 	}
 	n := r.nested()
 	defer n.memory.Close()
-	n.id, n.st, n.stepOf, n.acted = c.id, &step.Statement, c, nil
+	n.id, n.st, n.stepOf, n.acted, n.usage = c.id, &step.Statement, c, nil, usage
 	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	c.writeRefusal = nil

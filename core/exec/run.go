@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -70,6 +71,7 @@ type run struct {
 	warnings *[]string         // see statement.Call.Warnings
 
 	process *activity.Process // of the Board; nil for what is none of its own
+	usage   *cost.Usage       // nil if the run is not measured
 
 	files        map[string]*NewFile // that the statement stores, by the names in it
 	earlierFiles *commit.Answer      // of an earlier copy of the request, if that stored files
@@ -105,7 +107,7 @@ func (r *run) nested() *run {
 	n := &run{
 		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session,
 		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
-		forwardable: r.forwardable, embeddings: r.embeddings,
+		forwardable: r.forwardable, embeddings: r.embeddings, usage: r.usage,
 	}
 	n.embedder = (*embedder)(n)
 	n.memory.Open(r.x.Memory, payerOf(r.id))
@@ -147,27 +149,6 @@ func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
 	err = errPanic // unless the statement ends
 	defer func() { r.leave(err) }()
 	return r.ended(ctx, r.doWithin(ctx, sink))
-}
-
-var errPanic = fault.New(fault.Internal, "the statement panicked")
-
-func (r *run) leave(err error) {
-	if err != nil && replica.IsElsewhere(err) { // it is run by another node
-		r.x.Board.Leave(r.process)
-		return
-	}
-	r.x.Board.End(r.process, fault.CodeOf(err))
-}
-
-// enter shows the statement to those who look what runs.
-func (r *run) enter(began time.Time) {
-	p := r.process
-	p.Number = r.x.numbers.Add(1)
-	p.ID, p.Statement, p.Namespace = r.id, r.st, r.req.Namespace
-	p.Remote, p.Trace = r.req.Remote, r.req.Trace
-	p.RequestID = cmp.Or(r.req.Called, r.req.RequestID)
-	p.Began, p.Cancel = began, r.deadline.Cancel
-	r.x.Board.Enter(p)
 }
 
 // ended returns what the client is told of an error. That of a statement which was killed says so,
@@ -362,13 +343,14 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 // env is what package sql sees of the run, on a state that the caller keeps.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
+		env    result.Env
 		rights groupCheckingRights
 		groups joined
 		roles  cachedGroups
-	}{groups: r.joined(s)}
+	}{env: r.x.Env, groups: r.joined(s)}
 	all.roles.groups = all.groups.groups
 	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
-	env, rights := new(r.x.Env), &all.rights.Rights
+	env, rights := &all.env, &all.rights.Rights
 	env.Catalog, env.View, env.Reads, env.Replica = s.Catalog, s.View, s.Reads(), s
 	if r.filling != 0 {
 		env.Catalog = s.Catalog.WithUnfinished(r.filling)
@@ -384,7 +366,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
-	env.Memory = &r.memory
+	env.Memory, env.Usage = &r.memory, r.usage
 	r.session.ShowInsertID(env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()
@@ -496,6 +478,9 @@ func (t *timed) Next(context.Context) ([]value.Value, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.out != nil && t.run.usage != nil {
+		t.run.usage.RowsReturned++
+	}
 	return row, nil
 }
 
@@ -559,6 +544,9 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	}
 	if err == nil && res.HintWarnings != nil {
 		r.warnings = &res.HintWarnings
+	}
+	if err == nil && res.Writes != nil && r.usage != nil { // only the last attempt counts
+		r.usage.RowsWritten, r.usage.RowsReturned = int64(res.Writes.Len()), returnedRows(res)
 	}
 	return res, err
 }

@@ -82,7 +82,8 @@ func statementErrors(code fault.Code, n int64) []Figure {
 func statementDuration(kind string, c histogram.Counts) Spread {
 	return Spread{
 		Name: "statement_duration", Labels: []Label{{"kind", kind}}, Counts: c,
-		Help: "How long statements took, including those that failed, by kind of statement.",
+		Help: "How long statements took, including those that failed, by kind of statement. " +
+			"The kinds LIVE QUERY and PROCEDURE STEP don't count as statements in other metrics.",
 	}
 }
 

@@ -14,8 +14,8 @@ func (s *Sources) Spreads() []Spread {
 		all = append(all, syncDuration(log.Figures().Synced))
 	}
 	first := len(all)
-	for kind, c := range s.Exec.Board.Took() {
-		all = append(all, statementDuration(kind.String(), c))
+	for kind, c := range s.Exec.Board.Durations() {
+		all = append(all, statementDuration(kind, c))
 	}
 	slices.SortFunc(all[first:], func(a, b Spread) int {
 		return strings.Compare(a.Labels[0].Value, b.Labels[0].Value)

@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/member"
@@ -63,6 +64,8 @@ type Sources struct {
 	Slow func(ctx context.Context, of ident.UserID) []activity.Took
 	// Sessions returns who is signed in, likewise.
 	Sessions func(ctx context.Context, of ident.UserID) []activity.Session
+	// Meter has this node's totals by statement and by user. It may be nil.
+	Meter *meter.Meter
 	// Settings and Figures give the rows of system.settings and system.stats.
 	Settings func() [][]value.Value
 	Figures  func() [][]value.Value
@@ -88,6 +91,9 @@ type Tables struct {
 	Sources
 	manifests *remote.Func[[]ident.TableID, listed]
 	schedules *remote.Func[struct{}, schedule.State]
+
+	statementTotals *remote.Poll[struct{}, meter.Statement]
+	userTotals      *remote.Poll[ident.UserID, meter.User]
 }
 
 // New returns Tables, which other nodes may ask, too.
@@ -95,6 +101,12 @@ func New(s Sources) *Tables {
 	t := &Tables{Sources: s}
 	t.manifests = remote.New(s.Nodes, "manifest", t.listShard)
 	t.schedules = remote.New(s.Nodes, "schedules", t.tellSchedules)
+	if t.Meter == nil {
+		t.Meter = meter.New(ident.SingleNode)
+	}
+	t.statementTotals = remote.NewPoll(s.Nodes, "statement stats",
+		func(struct{}) []meter.Statement { return t.Meter.Statements() })
+	t.userTotals = remote.NewPoll(s.Nodes, "user stats", t.Meter.Users)
 	return t
 }
 
@@ -219,6 +231,10 @@ func (r *Rows) rowsOf(ctx context.Context, t system.Table) ([][]value.Value, err
 		return r.sessions(ctx), nil
 	case system.SlowQueries:
 		return r.slowQueries(ctx), nil
+	case system.StatementStats:
+		return r.statementStats(ctx), nil
+	case system.UserStats:
+		return r.userStats(ctx), nil
 	case system.Jobs:
 		return r.jobs()
 	case system.Schedules:

@@ -45,6 +45,33 @@ func (r *Rows) sessions(ctx context.Context) (rows [][]value.Value) {
 	return rows
 }
 
+func (r *Rows) statementStats(ctx context.Context) (rows [][]value.Value) {
+	for _, s := range r.statementTotals.All(ctx, struct{}{}) {
+		rows = append(rows, []value.Value{
+			result.Int(int(s.Node)), result.Text(s.Text), result.Text(s.Source.String()),
+			result.Text(s.Namespace), value.NewBigInt(s.Calls), value.NewBigInt(s.Errors),
+			fractionalMillis(s.Time), fractionalMillis(s.MaxTime), value.NewBigInt(s.RowsRead),
+			value.NewBigInt(s.RowsReturned), value.NewBigInt(s.RowsWritten), result.Time(s.FirstSeen),
+			result.TextOrNull(s.Plan), result.Time(s.PlanAt),
+		})
+	}
+	return rows
+}
+
+func (r *Rows) userStats(ctx context.Context) (rows [][]value.Value) {
+	for _, u := range r.userTotals.All(ctx, r.seen()) {
+		rows = append(rows, []value.Value{
+			result.Int(int(u.Node)), result.Text(u.ID), value.NewBigInt(u.Calls),
+			fractionalMillis(u.Time), value.NewBigInt(u.RowsRead), result.Time(u.FirstSeen),
+		})
+	}
+	return rows
+}
+
+func fractionalMillis(d time.Duration) value.Value {
+	return value.NewFloat(value.Float64, float64(d.Microseconds())/1000)
+}
+
 // statementRow returns what both tables tell of a statement.
 func statementRow(p *activity.Running, took time.Duration) []value.Value {
 	return []value.Value{

@@ -54,6 +54,7 @@ func contextComesIn(f *File) []Finding {
 
 // tokenReaders are the files outside of sql that may read SQL tokens, each with its reason.
 var tokenReaders = map[string]string{
+	"core/internal/limits/meter/normalize.go":     "removes values and lists from a text",
 	"core/internal/owners/mention/sql.go":         "replaces ids in text that may not parse",
 	"core/internal/request/procedure/owners.go":   "replaces @user(value) before parsing",
 	"core/internal/request/procedure/program.go":  "replaces a step's values before parsing",

@@ -50,6 +50,9 @@ func (n *namedLocks) Acquire(ctx context.Context, name string, timeout time.Dura
 			timeout = 2 * n.state.Manager.Limits.StatementTimeout // so that the statement times out first
 		}
 		fair.Pause(ctx)
+		if n.usage != nil {
+			defer func(began time.Time) { n.usage.Waited += time.Since(began) }(time.Now())
+		}
 		switch err := locks.holder.Wait(ctx, req, timeout); {
 		case errors.Is(err, locktable.ErrTimeout), errors.Is(err, locktable.ErrRevoked):
 			return false, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/locktable"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -72,6 +73,7 @@ type Locks struct {
 	view   *store.View  // that the statement is planned on
 	err    error        // the first one in reading the caller's rights
 	own    *readset.Own // of the plan; nil if they are not recorded
+	usage  *cost.Usage  // of a statement that uses named locks; may be nil
 	tables []*usedTable
 	reads  []lockedRow // that COMMIT must check
 	fresh  []lockedRow // that this attempt has newly locked
@@ -139,7 +141,7 @@ func (l *Locks) Adjust(env *result.Env, rights *access.Rights) {
 	case l.traits.LocksRows:
 		env.LockRow = l.lockScanned
 	case l.traits.UsesNamedLocks && kind == dialect.Select:
-		env.NamedLocks = (*namedLocks)(l)
+		env.NamedLocks, l.usage = (*namedLocks)(l), env.Usage
 	case kind == dialect.Insert: // for ON DUPLICATE KEY UPDATE
 		env.LockRow = l.lockScanned
 	}

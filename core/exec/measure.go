@@ -1,0 +1,150 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/activity"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// This file puts statements, the steps of procedures and the work of live queries on the Board.
+
+var errPanic = fault.New(fault.Internal, "the statement panicked")
+
+// enter adds a process to the Board, and returns the record for its work.
+func (x *Executor) enter(p *activity.Process, source meter.Source) *cost.Usage {
+	p.Number, p.Cost.Source, p.Cost.SQL = x.numbers.Add(1), source, p.Statement.Text
+	x.Board.Enter(p)
+	return &p.Cost.Usage
+}
+
+// chargedUser returns the user in whose totals the work of an identity counts.
+func chargedUser(id *session.Identity) ident.UserID {
+	if id.Role == ident.RoleSystem { // it also cleans up in the name of erased users
+		return ""
+	}
+	user := id.PaidBy()
+	if _, isGroup := user.Group(); isGroup || user == "" {
+		return id.Caller
+	}
+	return user
+}
+
+func (r *run) enter(began time.Time) {
+	p := r.process
+	p.ID, p.Statement, p.Namespace = r.id, r.st, r.req.Namespace
+	p.Remote, p.Trace = r.req.Remote, r.req.Trace
+	p.RequestID = cmp.Or(r.req.Called, r.req.RequestID)
+	p.Began, p.Cancel = began, r.deadline.Cancel
+	source := meter.Request
+	if r.req.Depth > 0 {
+		source = meter.Flow
+	}
+	r.usage = r.x.enter(p, source)
+}
+
+func (r *run) leave(err error) {
+	p := r.process
+	if err != nil && replica.IsElsewhere(err) { // another node runs and counts it
+		r.x.Board.Leave(p)
+		return
+	}
+	id := &r.id
+	if id.Caller == "" { // EXECUTE AS USER was refused
+		id = &p.ID
+	}
+	p.Cost.User = chargedUser(id)
+	r.x.Board.End(p, fault.CodeOf(err))
+}
+
+func returnedRows(res *result.Result) int64 {
+	if res == nil || res.Returned == nil {
+		return 0
+	}
+	return int64(len(res.Returned.Rows))
+}
+
+// measureStep is runStep as a process of its own. The user is charged only for the CALL, which gets
+// the rows of its steps.
+func (c *invocation) measureStep(
+	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool,
+) (out *result.Result, err error) {
+	x, call := c.caller.x, c.caller.process
+	p := &activity.Process{
+		Parent: call, ID: call.ID, Statement: &step.Statement, Namespace: c.procedure.Namespace,
+		Remote: call.Remote, Trace: call.Trace, Began: time.Now(),
+	}
+	usage := x.enter(p, meter.Procedure)
+	err = errPanic // unless the step ends
+	defer func() {
+		usage.RowsReturned = returnedRows(out)
+		call.Cost.RowsRead += usage.RowsRead
+		call.Cost.RowsWritten += usage.RowsWritten
+		if isLast && !step.Raises {
+			call.Cost.RowsReturned = usage.RowsReturned
+		}
+		code := fault.CodeOf(c.caller.ended(ctx, err))
+		if code == fault.TransactionConflict ||
+			err != nil && (replica.IsElsewhere(err) || store.IsMoved(err)) {
+			x.Board.Leave(p) // the call starts again
+		} else {
+			x.Board.End(p, code)
+		}
+	}()
+	return c.runStep(ctx, s, step, isLast, usage)
+}
+
+// liveMeter measures the work that one subscription does. A shared result is computed by whichever
+// subscriber polls first, so only that one is charged, as in the scheduler.
+type liveMeter struct {
+	x         *Executor
+	id        session.Identity
+	sql       string
+	namespace ident.NamespaceID
+	remote    string
+	name      *meter.Name
+	plan      fmt.Stringer // nil if the query engine runs the query
+}
+
+// usageKey finds the *cost.Usage in the context of a live query's work. It can't be a field of
+// again, since subscribers share that.
+type usageKey struct{}
+
+// Measure implements cost.Meter.
+func (m *liveMeter) Measure(ctx context.Context, work cost.Work) (err error) {
+	p := &activity.Process{
+		ID: m.id, Statement: &dialect.Statement{Kind: dialect.Select, Text: m.sql},
+		Namespace: m.namespace, Remote: m.remote, Began: time.Now(),
+	}
+	p.Cost.Name, p.Cost.Plan, p.Cost.User = m.name, m.plan, chargedUser(&m.id)
+	ctx, p.Cancel = context.WithCancel(ctx)
+	defer p.Cancel()
+	usage := m.x.enter(p, meter.Live)
+	err = errPanic // unless the work ends
+	defer func() {
+		var code fault.Code
+		// Errors without a code are the hub's signals to itself, such as for a new snapshot.
+		if failure, ok := errors.AsType[*fault.Error](err); ok {
+			code = failure.Code
+		}
+		m.x.Board.End(p, code)
+	}()
+	if err = work(context.WithValue(ctx, usageKey{}, usage), usage); p.Killed() {
+		return errKilled
+	}
+	return err
+}
