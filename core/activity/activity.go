@@ -1,6 +1,6 @@
-// Package activity tracks this node's running and slow statements, and implements KILL QUERY. Steps of
-// procedures and updates of live queries pass through it too, and it hands the cost of each to the
-// meter. Its listings contain no values, which are users' data.
+// Package activity tracks this node's running and slow statements, and implements KILL QUERY.
+// Steps of procedures and updates of live queries pass through it too, and it hands the cost of
+// each to the meter. Its listings contain no values, which are users' data.
 //
 // It owns no goroutine. A Board is safe for concurrent use.
 package activity

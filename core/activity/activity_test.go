@@ -141,7 +141,25 @@ func TestBoard_Slow_waiting(t *testing.T) {
 			if listed, logged := len(b.Slow("")) > 0, log.Len() > 0; listed != tt.slow || logged != tt.slow {
 				t.Errorf("listed %t, logged %t", listed, logged)
 			}
+			if cost := b.Meter.Statements()[0]; cost.Calls != 1 || (cost.Time > 0) != tt.slow {
+				t.Errorf("the cost is %+v", cost)
+			}
 		})
+	}
+}
+
+func TestBoard_Erase_runningStatement(t *testing.T) {
+	b := activity.NewBoard(activity.Options{})
+	own, executed, caused := process(1, "ana", nil), process(2, "app", nil), process(3, "root", nil)
+	executed.Statement.As, caused.ID.Payer = "ana", "ana"
+	for _, p := range []*activity.Process{own, executed, caused} {
+		p.Cost.User = "ana"
+		b.Enter(p)
+		b.Erase("ana")
+		b.End(p, "")
+		if users := b.Meter.Users(""); len(users) > 0 {
+			t.Errorf("a statement of %s left %+v", p.ID.Caller, users)
+		}
 	}
 }
 

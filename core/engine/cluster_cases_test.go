@@ -157,6 +157,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"IDsAfterAFastClock":          testClusterIDsAfterAFastClock,
 	"IDsWhileSeqsAreAhead":        testClusterIDsWhileSeqsAreAhead,
 	"Joining":                     testClusterJoining,
+	"CostsCountOnce":              testClusterCostsCountOnce,
 	"KillQueryOfAnotherNode":      testClusterKillQueryOfAnotherNode,
 	"LargeRanges":                 testClusterLargeRanges,
 	"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,

@@ -49,3 +49,11 @@ func (e *Engine) PrepareDelete(ctx context.Context, tx command.Tx, owner ident.U
 		Codec: rec.Codec, Payload: rec.Payload,
 	}}})
 }
+
+// WithoutMeter runs f while plain statements are not added to the totals. No other may be running.
+func (e *Engine) WithoutMeter(f func()) {
+	meter := e.exec.Board.Meter
+	defer func() { e.exec.Board.Meter = meter }()
+	e.exec.Board.Meter = nil
+	f()
+}

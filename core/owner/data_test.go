@@ -195,7 +195,7 @@ func TestErase_slowQueriesAndSessions(t *testing.T) {
 	}
 	b.Run(root, `SELECT * FROM chat."alice".messages`)
 	b.erased(b.Run(alice, "ERASE USER 'alice'"))
-	for _, table := range []string{"slow_queries", "sessions"} {
+	for _, table := range []string{"slow_queries", "sessions", "user_stats"} {
 		rows := b.Rows(root, "SELECT * FROM system."+table)
 		if strings.Contains(rows, "alice") || !strings.Contains(rows, "bob") {
 			t.Errorf("system.%s has:\n%s", table, rows)

@@ -17,6 +17,7 @@ var all = map[string]func(*actor) script{
 	"backups":      backups,
 	"bucket":       bucket,
 	"catalogue":    catalogue,
+	"costs":        costs,
 	"counters":     counters,
 	"definitions":  definitions,
 	"exports":      exports,
