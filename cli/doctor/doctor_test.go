@@ -90,6 +90,10 @@ func TestExamine(t *testing.T) {
 			"SHOW MODELS": {{"chat", "openai", ""}, {"mini", "openai", "the key is wrong"}}},
 			want: []string{"soon models: Model mini has a problem: the key is wrong.",
 				"hint models: 2 texts got no vector"}},
+		{name: "caps of models", rows: map[string][][]string{
+			"system.settings": {{"server.host", "::1"}, {"auth.guests", "true"}},
+			"SHOW MODELS":     {{"a", "openai", 13: ""}, {"b", "openai", 11: "90", "100", ""}, {"c", "openai", 11: "100", "90", ""}}},
+			want: []string{"soon models: Model b has reached its cap", "hint models: Model a has no daily cap"}},
 		{name: "lost mail", rows: map[string][][]string{"mails_lost": {{"2"}}},
 			want: []string{"soon mail: The server has given up on 2 mails"}},
 		{name: "a full disk", metrics: map[string]float64{"kalamdb_disk_free_bytes": 4e9,

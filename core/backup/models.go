@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -37,6 +38,11 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 				}
 			}
 			continue
+		}
+		if d.DailyTokens > 0 {
+			if err := upgrade.Release05.Require(ctx, r.Tables, "the backup's daily_tokens"); err != nil {
+				return err
+			}
 		}
 		if r.gone.at(rec.Seq)(d.By) {
 			d.By = ""

@@ -165,6 +165,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"MaintenanceAsFlows":          testClusterMaintenanceAsFlows,
 	"Members":                     testClusterMembers,
 	"MembersRowsInOneCall":        testClusterMembersRowsInOneCall,
+	"ModelCap":                    testClusterModelCap,
 	"Models":                      testClusterModels,
 	"MySQLSessions":               testClusterMySQLSessions,
 	"MySQLTemporaryTables":        testClusterMySQLTemporaryTables,

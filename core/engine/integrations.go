@@ -24,12 +24,16 @@ type ModelOptions struct {
 	// CallsPerHour is how many calls one user may cause. 0 means 1000, and a negative number means no
 	// limit. It should be the same on all nodes.
 	CallsPerHour int
+	// TokensPerDay is how many tokens of all models one user may cause in a day, in UTC. 0 means no
+	// limit. It should be the same on all nodes.
+	TokensPerDay int
 }
 
-func (e *Engine) openModels(context.Context) error {
-	e.models = model.NewService(model.Dependencies{
+func (e *Engine) openModels(ctx context.Context) error {
+	e.models = model.NewService(ctx, model.Dependencies{
 		Tables: e.tables, Nodes: e.nodes, Sealer: e.storages, Now: e.opts.Now, Logger: e.opts.Logger,
 		Hosts: e.opts.Models.Hosts, CallsPerHour: e.opts.Models.CallsPerHour,
+		TokensPerDay: e.opts.Models.TokensPerDay, Account: e.auth.Target,
 		CatchUp: func(ctx context.Context) error { return e.exec.Reader.CatchUpTo(ctx, 0) },
 	})
 	e.addTasks(e.models.SweepEntry())

@@ -3,11 +3,13 @@ package engine_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 )
@@ -51,4 +53,44 @@ func testClusterModels(t *testing.T) {
 			}
 		}
 	}
+}
+
+// New users and visitors call through all nodes at once, until the model's cap stops them.
+func testClusterModelCap(t *testing.T) {
+	provider := modeltest.Start(t)
+	ns := withPeople(t, 1, func(_ ident.NodeID, o *engine.Options) { o.Models.Hosts = []string{provider.Host} })
+	ns.must(1, root, "CREATE MODEL mini WITH (api = 'ollama', url = '"+provider.URL(modelapi.Ollama)+
+		"', name = 'n', dimensions = 4, daily_tokens = 200)")
+	ns.must(2, root, "CREATE PROCEDURE app.p() DO (SELECT EMBED('mini', 'a b'))")
+	ns.must(3, root, "GRANT EXECUTE ON PROCEDURE app.p TO user, visitor")
+	round := 0
+	flood := func() {
+		var callers sync.WaitGroup
+		for i := range 60 {
+			id := person(100*round + i)
+			if i%2 == 0 {
+				id.Caller = principal.Visitor
+			}
+			callers.Go(func() {
+				_, err := ns.ask(ident.NodeID(1+i%3), id, "CALL app.p()")
+				if err != nil && (!fault.Is(err, fault.RateLimitExceeded) || fault.From(err).RetryAfter <= 0) {
+					t.Errorf("%s: %v", id.Caller, err)
+				}
+			})
+		}
+		callers.Wait()
+		round++
+	}
+	flood()
+	for id := ident.NodeID(1); id <= 3; id++ {
+		ns.restart(id)
+	}
+	for id := range ns.open {
+		ns.until(id, root, "SELECT SUM(calls) FROM system.model_usage", fmt.Sprintf("[%d ]", len(provider.Requests())))
+	}
+	for before := -1; before < len(provider.Requests()) && round < 30; flood() {
+		before = len(provider.Requests())
+	}
+	ns.expect(root, "SELECT SUM(calls) FROM system.model_usage", fmt.Sprintf("[%d ]", len(provider.Requests())))
+	ns.expect(root, "SELECT SUM(input_tokens) AS n FROM system.model_usage GROUP BY day ORDER BY n DESC LIMIT 1", "[200 ]")
 }

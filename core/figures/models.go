@@ -14,7 +14,7 @@ func models(c model.Counts, f model.FillStatus) []Figure {
 		count("model_calls", c.Calls, "requests", "Requests sent to models, including retries."),
 		count("model_failures", c.Failures, "requests", "Those that got no usable response."),
 		count("model_calls_limited", c.Limited, "requests",
-			"Calls that limits.user.model_calls has refused."),
+			"Calls that a limit of calls or tokens has refused."),
 		count("model_input_tokens", c.InputTokens, "tokens", "Input tokens that models reported."),
 		count("model_output_tokens", c.OutputTokens, "tokens", "Output tokens that models reported."),
 		now("embeddings_pending", f.Pending, "rows",

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
@@ -54,6 +55,8 @@ func (o *Owners) exportDocuments(to *ownerdata.Export) (err error) {
 			err = o.exportIdentities(to)
 		case catalog.KeptBlocks:
 			err = o.exportBlocks(to)
+		case catalog.KeptModelUsage:
+			err = model.ExportUsage(to, o.shard(to.Owner))
 		case catalog.KeptPushSubscriptions:
 			err = push.Export(to, o.shard(to.Owner))
 		default:

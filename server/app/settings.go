@@ -104,6 +104,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 		VisitorRate: c.Limits.VisitorRate,
 		Models: engine.ModelOptions{
 			Hosts: c.Flows.Hosts, CallsPerHour: cmp.Or(c.UserLimits.ModelCalls, -1),
+			TokensPerDay: c.UserLimits.ModelTokens,
 		},
 		UserLimits: limit.Limits{
 			Rows: int64(c.UserLimits.Rows), Bytes: int64(c.UserLimits.Size),

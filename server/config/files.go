@@ -8,14 +8,15 @@ type Files struct {
 
 // UserLimits bounds what one user or group has; 0 is no limit.
 type UserLimits struct {
-	Rows       int
-	Size       Size
-	Files      int
-	Requests   int
-	Statements int
-	Jobs       int
-	Groups     int
-	ModelCalls int // in an hour
+	Rows        int
+	Size        Size
+	Files       int
+	Requests    int
+	Statements  int
+	Jobs        int
+	Groups      int
+	ModelCalls  int // in an hour
+	ModelTokens int // in a day
 	// ChargeGroups counts a group's rows and files against its creator.
 	ChargeGroups bool
 	// ChargeIndexes counts the entries of indexes as part of Size.
@@ -71,6 +72,11 @@ var filesSettings = []Setting{
 		Doc: "Maximum number of calls of models, such as texts given to EMBED, that one user can " +
 			"cause in an hour. All visitors count as one user. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.ModelCalls }},
+	{Section: "limits.user", Key: "model_tokens", Default: "0",
+		Doc: "Maximum number of tokens of all models that one user can cause in a day, in UTC. All " +
+			"visitors count as one user. 0 means no limit. After an upgrade from 0.4, run CLUSTER " +
+			"UPGRADE first, or users' calls fail.",
+		field: func(c *Config) any { return &c.UserLimits.ModelTokens }},
 	{Section: "limits.user", Key: "jobs", Default: "0",
 		Doc: "Maximum number of unfinished jobs, such as exports, of a user with the role user. 0 " +
 			"leaves only the user's share of jobs.queue.",

@@ -87,6 +87,7 @@ var operations = map[string]operation{
 	"table webhooks":           {dialect.CreateWebhook, "workloads/features/webhooks.go"},
 	"table models":             {dialect.CreateModel, "workloads/features/models.go"},
 	"table model_budgets":      {dialect.Replace, "workloads/features/models.go"},
+	"table model_usage":        {dialect.Replace, "workloads/features/models.go"},
 	"table labels":             {dialect.UndoChanges, "workloads/features/history.go"},
 	"table flows":              {dialect.CreateFlow, "workloads/features/flows.go"},
 	"table flow_cursors":       {dialect.CreateFlow, "workloads/features/flows.go"},

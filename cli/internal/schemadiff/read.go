@@ -132,12 +132,12 @@ func readNamespace(o *object, row client.Row) (err error) {
 
 func readModel(o *object, row client.Row) (err error) {
 	for i, name := range []string{1: "api", "url", "name", 5: "dimensions", "max_tokens", "options",
-		"grants"} {
+		"grants", 11: "daily_tokens"} {
 		switch {
 		case name == "" || row.IsNull(name):
 		case name == "grants":
 			o.grantees = sortedList(row.Text(i))
-		case name == "dimensions" || name == "max_tokens":
+		case name == "dimensions" || name == "max_tokens" || name == "daily_tokens":
 			o.options[name] = row.Text(i)
 		default:
 			o.options[name] = sqltext.Line(row.Text(i))

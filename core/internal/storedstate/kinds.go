@@ -72,7 +72,7 @@ var kinds = []*Kind{
 	{catalog.KeptModelBudgets, anyName, UserOrGroup, Since04, DatabaseBackup,
 		CopiedWithDatabase, NotExported, EraseRows, DropWithOwner, Moves, NoSecrets},
 	{catalog.KeptModelUsage, anyName, UserOrGroup, upgrade.Release05, DatabaseBackup,
-		CopiedWithDatabase, NotExported, EraseRows, DropWithOwner, Moves, NoSecrets},
+		CopiedWithDatabase, ExportedAlways, EraseRows, DropWithOwner, Moves, NoSecrets},
 	{catalog.KeptBlocks, anyName, User, Since03, DatabaseBackup,
 		CopiedWithDatabase, ExportedWithGroups, EraseIfNamed, DropWithOwner, Moves, NoSecrets},
 	{catalog.KeptDirectGroups, anyName, User, Since03, DatabaseBackup,

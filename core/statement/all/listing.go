@@ -31,6 +31,16 @@ func (s *systemRows) SystemRows(ctx context.Context, t system.Table) ([][]value.
 	return s.rows().SystemRows(ctx, t)
 }
 
+// ModelUsage returns the rows of system.model_usage for a user and some days, or all for "".
+func (s *systemRows) ModelUsage(ctx context.Context, user, first, last string) (
+	[][]value.Value, error,
+) {
+	if s.x.Models == nil {
+		return nil, nil
+	}
+	return s.x.Models.UsageRows(ctx, s.rights.ID, user, first, last)
+}
+
 // MembersOf returns the rows of system.group_members for one group.
 func (s *systemRows) MembersOf(ctx context.Context, group string) ([][]value.Value, error) {
 	return s.rows().MembersOf(ctx, group)

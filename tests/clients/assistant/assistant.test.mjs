@@ -135,6 +135,15 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     assert.match(readFileSync(join(server.dir, "log"), "utf8"), /there is no such model/);
   });
 
+  await step("a question at the model's cap is refused and refunded", async () => {
+    await server.sql("ALTER MODEL chat SET (daily_tokens = 1)");
+    await ana.type("Question", "One too many");
+    await ana.key("Enter");
+    await ana.sees("has reached its usage limit");
+    await hasCredits(ana, 95);
+    await server.sql("ALTER MODEL chat SET (daily_tokens = 5000000)");
+  });
+
   await step("an old turn is recalled by its meaning, until it is forgotten", async () => {
     for (let i = 1; i <= 6; i++) {
       (await ask(ana, `Small talk ${i}`)).finish(`Reply ${i}`);

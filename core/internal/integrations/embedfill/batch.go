@@ -257,14 +257,14 @@ func (c *column) embed(ctx context.Context, h *model.Handle, items []*batchItem)
 	if len(items) == 0 {
 		return nil
 	}
-	texts := make([]string, len(items))
+	texts, payers := make([]string, len(items)), make([]session.Identity, len(items))
 	for i, item := range items {
-		texts[i] = item.text
+		texts[i], payers[i] = item.text, item.row.payer.identity()
 	}
 	if n := modelapi.BatchSize(texts); n < len(texts) { // so that a failure loses only one request
 		return c.embedBoth(ctx, h, items[:n], items[n:])
 	}
-	vectors, failure := c.call(ctx, h, texts...)
+	vectors, failure := c.call(ctx, h, texts, payers...)
 	if failure == nil {
 		for i, item := range items {
 			item.vector = vectors[i]
@@ -274,7 +274,7 @@ func (c *column) embed(ctx context.Context, h *model.Handle, items []*batchItem)
 	if failure.Status == http.StatusTooManyRequests || failure.RetryAfter > 0 {
 		return failure
 	}
-	if _, outage := c.call(ctx, h, probeText); outage != nil {
+	if _, outage := c.call(ctx, h, []string{probeText}, server); outage != nil {
 		return outage
 	}
 	if half := len(items) / 2; half > 0 {
@@ -300,14 +300,15 @@ func (c *column) embedBoth(
 }
 
 // call makes one request. A success ends the model's outage, if it had one.
-func (c *column) call(ctx context.Context, h *model.Handle, texts ...string) (
-	[]value.Value, *modelapi.Error,
-) {
-	vectors, err := h.Embed(ctx, texts, modelapi.Document)
+func (c *column) call(
+	ctx context.Context, h *model.Handle, texts []string, payers ...session.Identity,
+) ([]value.Value, *modelapi.Error) {
+	vectors, err := h.EmbedFor(ctx, texts, payers)
 	if failure, ok := errors.AsType[*modelapi.Error](err); ok {
 		return nil, failure
-	} else if err != nil {
-		return nil, &modelapi.Error{Message: err.Error()}
+	} else if err != nil { // no tokens were reserved; the delay keeps the texts from being blamed
+		return nil, &modelapi.Error{Message: err.Error(), Err: err, Retryable: true,
+			RetryAfter: max(fault.From(err).RetryAfter, backoff.Min)}
 	}
 	if m := c.modelState(); m.failures > 0 {
 		m.pause, m.problem = pause{}, ""

@@ -268,3 +268,19 @@ func TestFill_randomOperations(t *testing.T) {
 	}
 	f.Sound("app.notes")
 }
+
+func TestFill_resumesAfterTheCap(t *testing.T) {
+	f := start(t, engine.Options{})
+	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 1)")
+	f.insertTexts(alice, "notes", "text", 150)
+	f.insertTexts(bob, "notes", "text", 30)
+	f.awaitProblem("daily_tokens")
+	sent := f.sent("text")
+	f.pass(24 * time.Hour)
+	f.await("the next day's batch", func() bool { return f.sent("text") > sent })
+	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 100000)")
+	f.awaitFilled(alice, "notes")
+	f.awaitFilled(bob, "notes")
+	f.wantSent("text", 180)
+	f.Want(root, "alice bob 360", "SELECT MIN(user_id), MAX(user_id), SUM(input_tokens) FROM system.model_usage")
+}

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -61,7 +60,7 @@ func (u usage) waitFor(n, limit int) time.Duration {
 // charge is the argument of the function that runs on the leader.
 type charge struct {
 	Owner ident.UserID `json:"owner"`
-	Calls int          `json:"calls"`
+	Calls int          `json:"calls"` // negative for a refund
 }
 
 // budgets enforces limits.user.model_calls.
@@ -84,8 +83,12 @@ func newBudgets(deps Dependencies) *budgets {
 }
 
 // Charge counts n calls against the caller's limit, all or none. It waits for a write to the
-// payer's shard, and returns a retryable error if that shard is not available.
+// payer's shard, and returns a retryable error if that shard is not available. It counts
+// nothing if a limit of tokens is reached.
 func (h *Handle) Charge(ctx context.Context, n int) error {
+	if err := h.checkTokens(ctx); err != nil {
+		return err
+	}
 	b, owner := h.service.budgets, h.caller.budget()
 	if b.limit < 0 || owner == "" || n <= 0 {
 		return nil
@@ -93,35 +96,44 @@ func (h *Handle) Charge(ctx context.Context, n int) error {
 	err := b.charge(ctx, charge{Owner: owner, Calls: n})
 	if fault.Is(err, fault.RateLimitExceeded) || fault.Is(err, fault.QuotaExceeded) {
 		h.service.limited.Add(1)
+	} else if err == nil {
+		h.charged = n
 	}
 	return err
 }
 
 func (b *budgets) charge(ctx context.Context, c charge) error {
-	var wait time.Duration
-	for moves := 0; ; moves++ {
-		err := b.onLeader.Each(ctx, []ident.ShardID{b.tables.DB.Layout().Of(c.Owner)}, c,
+	wait, err := askLeader(ctx, b.tables, b.onLeader, c.Owner, c)
+	if err != nil || wait == 0 {
+		return err
+	}
+	return limitError("too many model calls (limits.user.model_calls)", wait)
+}
+
+// askLeader runs f on the leader of an owner's shard, and returns what it has emitted.
+func askLeader[A any](ctx context.Context, t *system.Tables, f *remote.Func[A, time.Duration],
+	owner ident.UserID, args A,
+) (wait time.Duration, err error) {
+	err = followSplits(ctx, t, func() error {
+		return f.Each(ctx, []ident.ShardID{t.DB.Layout().Of(owner)}, args,
 			func(_ ident.ShardID, d time.Duration) error {
 				wait = d
 				return nil
 			})
-		if err == nil {
-			break
-		}
-		if !store.IsMoved(err) || moves == maxMoves {
+	})
+	return wait, err
+}
+
+// followSplits calls f again if an owner has moved to another shard.
+func followSplits(ctx context.Context, t *system.Tables, f func() error) error {
+	for moves := 0; ; moves++ {
+		if err := f(); !store.IsMoved(err) || moves == maxMoves {
 			return err
 		}
-		if err := system.AwaitLayout(ctx, b.tables.DB, b.tables.Log); err != nil {
+		if err := system.AwaitLayout(ctx, t.DB, t.Log); err != nil {
 			return err
 		}
 	}
-	if wait == 0 {
-		return nil
-	}
-	err := fault.New(fault.RateLimitExceeded, "too many model calls (limits.user.model_calls); "+
-		"try again in %s", max(wait.Round(time.Second), time.Second))
-	err.RetryAfter = wait
-	return detail.WithReason(err, detail.ModelCallLimit)
 }
 
 // chargeHere runs on the leader of the owner's shard, whose limit and clock count. It emits 0 if it
@@ -165,7 +177,7 @@ func (b *budgets) take(ctx context.Context, shard ident.ShardID, c charge) (
 		next := stored.refilled(now, b.limit)
 		// If the clock was set back, a refusal stores the new time, from which the budget refills.
 		if wait = next.waitFor(c.Calls, b.limit); wait == 0 {
-			next.Calls += float64(c.Calls)
+			next.Calls = max(next.Calls+float64(c.Calls), 0)
 		} else if !stored.At.After(now) {
 			return nil
 		}
@@ -174,7 +186,7 @@ func (b *budgets) take(ctx context.Context, shard ident.ShardID, c charge) (
 	return wait, err
 }
 
-// SweepEntry returns the periodic task that removes the budgets that have refilled.
+// SweepEntry returns the periodic task that removes the budgets that have refilled, and old usage.
 func (s *Service) SweepEntry() schedule.Entry {
 	return schedule.Entry{Name: "remove refilled budgets of model calls", First: 10 * time.Minute,
 		Times: schedule.Every(time.Hour), Place: schedule.ShardLeaders, Run: s.budgets.sweep}
@@ -220,6 +232,21 @@ func (b *budgets) sweepShard(ctx context.Context, shard ident.ShardID) error {
 				return err
 			}
 			batch = append(batch, w)
+		}
+		if len(batch) < sweepBatch {
+			return ctx.Err()
+		}
+		return flush()
+	})
+	if err != nil {
+		return err
+	}
+	oldest := dayOf(now.AddDate(0, 0, -usageDays))
+	err = catalog.KeptModelUsage.On(shard).EachNamed(b.tables.DB, v, func(
+		owner ident.UserID, name string, seq clock.Seq, _ func(any) error,
+	) error {
+		if name < oldest {
+			batch = append(batch, catalog.KeptModelUsage.Of(owner).Delete(name, seq))
 		}
 		if len(batch) < sweepBatch {
 			return ctx.Err()

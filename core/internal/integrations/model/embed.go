@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
@@ -66,21 +70,69 @@ func (s *Service) Embed(ctx context.Context, c Caller, name string, texts []stri
 	}
 }
 
-// Embed makes one attempt to embed texts, and charges nothing. If the request fails, the error is a
-// *modelapi.Error, which [Handle.Fault] converts for the caller.
+// Embed makes one attempt to embed texts, and counts their tokens but no call. If a request fails,
+// the error is a *modelapi.Error, which [Handle.Fault] converts for the caller.
 func (h *Handle) Embed(ctx context.Context, texts []string, purpose modelapi.Purpose) (
+	all []value.Value, err error,
+) {
+	for len(texts) > 0 {
+		batch := texts[:modelapi.BatchSize(texts)]
+		vectors, err := h.embedBatch(ctx, batch, purpose, h.callerEntry(mostTokens(batch...)))
+		if err != nil {
+			return nil, err
+		}
+		all, texts = append(all, vectors...), texts[len(batch):]
+	}
+	return all, nil
+}
+
+// EmbedFor is Embed for one batch of documents, each with its payer. Only the model's cap can
+// refuse it: [Handle.Charge] has checked the payers' limits, and one must not hold up the others.
+func (h *Handle) EmbedFor(ctx context.Context, texts []string, payers []session.Identity) (
 	[]value.Value, error,
 ) {
+	if err := h.checkTokens(ctx); err != nil {
+		return nil, err
+	}
+	shares := make(map[ident.UserID]entry)
+	for i, text := range texts {
+		e := h.PaidBy(payers[i]).callerEntry(mostTokens(text))
+		shares[e.Owner] = entry{Owner: e.Owner, Tokens: shares[e.Owner].Tokens + e.Tokens}
+	}
+	return h.embedBatch(ctx, texts, modelapi.Document, slices.Collect(maps.Values(shares))...)
+}
+
+func totalBytes(texts []string) (n int) {
+	for _, text := range texts {
+		n += len(text)
+	}
+	return n
+}
+
+// mostTokens allows for the tokens that some models put at both ends of a text.
+func mostTokens(texts ...string) int64 { return int64(totalBytes(texts) + 2*len(texts)) }
+
+func (h *Handle) embedBatch(
+	ctx context.Context, texts []string, purpose modelapi.Purpose, payers ...entry,
+) ([]value.Value, error) {
+	settle, err := h.reserve(ctx, payers...)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errNoResponse)
 	defer cancel()
 	s := h.service
 	s.calls.Add(1)
 	out, err := h.endpoint(h.secret).Embed(ctx, s.client, texts, purpose)
-	if err != nil {
+	failure, failed := errors.AsType[*modelapi.Error](err)
+	if unusable := failed && failure.Status == 0 && !failure.Retryable; !failed || unusable ||
+		ctx.Err() != nil {
+		out.Usage = withEstimates(out.Usage, totalBytes(texts), 0)
+	}
+	if settle(out.Usage); err != nil {
 		s.failures.Add(1)
 		return nil, err
 	}
-	s.inputTokens.Add(out.Usage.InputTokens)
 	vectors := make([]value.Value, len(out.Vectors))
 	for i, v := range out.Vectors {
 		if vectors[i], err = value.NewEmbedding(v); err != nil {

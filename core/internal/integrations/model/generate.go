@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,10 +19,14 @@ import (
 // minMaskedInAnswer keeps a placeholder such as "none" from garbling answers.
 const minMaskedInAnswer = 8
 
-// Generate makes one attempt to get the next message, and charges nothing. It calls onEvent for
-// each event of the response, with the text that it adds to the answer, which may be empty. That
-// text has neither reasoning nor the secret. If the request fails, the error is a *modelapi.Error,
-// which [Handle.Fault] converts for the caller.
+// defaultAnswerTokens is reserved for the answer of a model without max_tokens.
+const defaultAnswerTokens = 4096
+
+// Generate makes one attempt to get the next message, and counts its tokens but no call. The usage
+// has estimates for what the provider did not report. It calls onEvent for each event of the
+// response, with the text that it adds to the answer, which may be empty. That text has neither
+// reasoning nor the secret. If the request fails, the error is a *modelapi.Error, which
+// [Handle.Fault] converts for the caller.
 func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent func(string) error) (
 	modelapi.Answer, error,
 ) {
@@ -30,11 +35,20 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 		text, held = outbound.Mask(held+text, secrets, minMaskedInAnswer, more)
 		return onEvent(text)
 	}
+	size, began := promptBytes(prompt), false
+	settle, err := h.reserve(ctx, h.callerEntry(int64(size+cmp.Or(h.MaxTokens, defaultAnswerTokens))))
+	if err != nil {
+		return modelapi.Answer{}, err
+	}
 	s.calls.Add(1)
-	answer, err := h.endpoint(h.secret).Generate(ctx, s.client, prompt,
-		func(d modelapi.Delta) error { return emit(d.Text, true) })
-	s.inputTokens.Add(answer.Usage.InputTokens)
-	s.outputTokens.Add(answer.Usage.OutputTokens)
+	answer, err := h.endpoint(h.secret).Generate(ctx, s.client, prompt, func(d modelapi.Delta) error {
+		began = true
+		return emit(d.Text, true)
+	})
+	if began || ctx.Err() != nil || answer.Usage != (modelapi.Usage{}) {
+		answer.Usage = withEstimates(answer.Usage, size, answer.UncountedBytes)
+	}
+	defer settle(answer.Usage)
 	if err == nil {
 		return answer, emit("", false)
 	}
@@ -42,6 +56,21 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 		s.failures.Add(1)
 	}
 	return answer, err
+}
+
+// promptBytes returns the size of the texts that the model reads.
+func promptBytes(p modelapi.Prompt) (n int) {
+	const framing = 16 // a role and separators
+	for _, m := range p.Messages {
+		n += framing + len(m.Text)
+		for _, c := range m.ToolCalls {
+			n += framing + len(c.Name) + len(c.Arguments)
+		}
+	}
+	for _, t := range p.Tools {
+		n += framing + len(t.Name) + len(t.Description) + len(t.Parameters)
+	}
+	return n
 }
 
 // Tool describes the procedure with a full name to the model. granted reports whether anyone has

@@ -1,6 +1,6 @@
 // Package model holds the stored form of named models, decides who may use one, and calls it.
 // core/statement/internal/modelstmt changes definitions, and core/exec computes EMBED. Its only
-// goroutines are those of open connections, which [Service.Close] ends. See
+// goroutines are those of open connections and of settlements, which [Service.Close] ends. See
 // docs/adr/0093-named-models.md.
 package model
 
@@ -35,6 +35,8 @@ type Definition struct {
 	Grants     []string     `json:"grants,omitempty"`  // in the order of procedure.Grantees
 	By         ident.UserID `json:"by,omitempty"`      // "" after their erasure
 	Changed    time.Time    `json:"changed"`
+	// DailyTokens caps the tokens of all callers in a day, unless it is 0.
+	DailyTokens int `json:"daily_tokens,omitempty"`
 	// FormerFingerprints are those that the model had at other URLs, oldest first.
 	FormerFingerprints []string `json:"former_fingerprints,omitempty"`
 }

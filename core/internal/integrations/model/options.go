@@ -2,6 +2,7 @@ package model
 
 import (
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -66,6 +67,8 @@ func (d *Definition) set(name, text string) (err error) {
 		d.Dimensions, err = parseCount(name, text, value.MaxEmbedding)
 	case "max_tokens":
 		d.MaxTokens, err = parseCount(name, text, maxMaxTokens)
+	case "daily_tokens":
+		d.DailyTokens, err = parseCount(name, text, math.MaxInt)
 	case "options":
 		d.Options = text
 	}

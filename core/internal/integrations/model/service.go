@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -33,6 +35,8 @@ type Dependencies struct {
 	Hosts   outbound.Hosts // the setting flows.hosts
 	// CallsPerHour is the limit of each user. 0 means 1000, and less means no limit.
 	CallsPerHour int
+	TokensPerDay int // of each user; 0 means no limit
+	Account      func(ident.UserID) (access.Target, error)
 	Now          func() time.Time
 	Logger       *slog.Logger
 }
@@ -43,6 +47,12 @@ type Service struct {
 	transport *outbound.Transport
 	client    *http.Client // on transport; package modelapi follows no redirects
 	budgets   *budgets
+	ledger    *ledger
+
+	life     context.Context // of the settlements
+	stop     context.CancelFunc
+	mu       sync.Mutex // orders stop and additions to settling
+	settling sync.WaitGroup
 
 	calls, failures, limited, inputTokens, outputTokens atomic.Int64
 
@@ -52,20 +62,28 @@ type Service struct {
 // Counts are the totals of one node since its start.
 type Counts struct {
 	Calls, Failures int64 // requests to providers, including retries
-	Limited         int64 // refusals by the limit of calls
+	Limited         int64 // refusals by a limit of calls or tokens
 	InputTokens     int64
 	OutputTokens    int64
 }
 
 // NewService returns a Service, which the caller must close.
-func NewService(deps Dependencies) *Service {
+func NewService(ctx context.Context, deps Dependencies) *Service {
 	s := &Service{deps: deps, transport: outbound.NewTransport(deps.Hosts), budgets: newBudgets(deps)}
 	s.client = &http.Client{Transport: s.transport}
+	s.ledger = newLedger(deps)
+	s.life, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	return s
 }
 
-// Close closes the idle connections.
-func (s *Service) Close() { s.transport.Close() }
+// Close ends the settlements that wait for a shard, and closes the idle connections.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.settling.Wait()
+	s.transport.Close()
+}
 
 // Counts returns the metrics.
 func (s *Service) Counts() Counts {
@@ -92,12 +110,14 @@ func (s *Service) secret(d *Definition) (string, error) {
 	return secret, nil
 }
 
-// Handle is a model that a caller may use, as it was defined when it was opened.
+// Handle is a model that a caller may use, as it was defined when it was opened. It is for one
+// goroutine at a time.
 type Handle struct {
 	Definition
 	service *Service
 	caller  Caller
 	secret  string
+	charged int // calls for which no request has been made yet
 }
 
 // Open looks a model up, and checks that the caller may execute it and that it can be called.
@@ -126,6 +146,8 @@ func (s *Service) Open(ctx context.Context, c Caller, name string) (*Handle, err
 // Fault returns the error for the caller after a request has failed for good.
 func (h *Handle) Fault(e *modelapi.Error) error {
 	switch {
+	case fault.Is(e.Err, fault.RateLimitExceeded): // a limit of ours, so no request was made
+		return e.Err
 	case fault.Is(e.Err, fault.PermissionDenied): // the host has an address that is not allowed
 		return h.failure(fault.PreconditionFailed, "can't be called", e.Error())
 	case e.Retryable:

@@ -78,6 +78,9 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 }
 
 func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateModel) (string, error) {
+	if err := p.Service.PrepareCap(ctx, n.Name, n.Options); err != nil {
+		return "", err
+	}
 	return p.change(ctx, c, n.Name, func(d *model.Definition) (string, bool, error) {
 		verb := "created"
 		switch {
@@ -90,9 +93,17 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateMode
 		default:
 			verb = "replaced"
 		}
+		var warnings []string
 		if _, given := n.Options["secret"]; d.Sealed != nil && !given {
-			c.Warnings = &[]string{fmt.Sprintf("model %s no longer has a secret; if it needs one, run "+
-				"ALTER MODEL %[1]s SET (secret = '...')", n.Name)}
+			warnings = append(warnings, fmt.Sprintf("model %s no longer has a secret; if it needs one, "+
+				"run ALTER MODEL %[1]s SET (secret = '...')", n.Name))
+		}
+		if _, given := n.Options["daily_tokens"]; d.DailyTokens > 0 && !given {
+			warnings = append(warnings, fmt.Sprintf("model %s no longer has a cap; to keep it, run "+
+				"ALTER MODEL %[1]s SET (daily_tokens = %d)", n.Name, d.DailyTokens))
+		}
+		if warnings != nil {
+			c.Warnings = &warnings
 		}
 		*d = model.Definition{Name: n.Name, Grants: d.Grants}
 		return fmt.Sprintf("model %s %s", n.Name, verb), true, p.Service.Configure(d, n.Options)
@@ -100,6 +111,9 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateMode
 }
 
 func (p *Parts) alter(ctx context.Context, c *statement.Call, n *ast.AlterModel) (string, error) {
+	if err := p.Service.PrepareCap(ctx, n.Name, n.Options); err != nil {
+		return "", err
+	}
 	return p.change(ctx, c, n.Name, func(d *model.Definition) (string, bool, error) {
 		if d.Name == "" {
 			return "", false, model.NotFound(n.Name)

@@ -16,7 +16,7 @@ import (
 )
 
 // list is SHOW MODELS. Only a dba gets more than the first column.
-func (p *Parts) list(_ context.Context, c *statement.Call, _ *ast.ShowModels) (
+func (p *Parts) list(ctx context.Context, c *statement.Call, _ *ast.ShowModels) (
 	*statement.Answer, error,
 ) {
 	all, err := model.All(p.Tables.DB)
@@ -29,7 +29,9 @@ func (p *Parts) list(_ context.Context, c *statement.Call, _ *ast.ShowModels) (
 		{Name: "has_secret", Kind: value.Bool}, {Name: "dimensions", Kind: value.Int64},
 		{Name: "max_tokens", Kind: value.Int64}, {Name: "options", Kind: value.Text},
 		{Name: "grants", Kind: value.Text}, {Name: "changed_by", Kind: value.Text},
-		{Name: "changed", Kind: value.Timestamp}, {Name: "problem", Kind: value.Text},
+		{Name: "changed", Kind: value.Timestamp}, {Name: "daily_tokens", Kind: value.Int64},
+		{Name: "tokens_today", Kind: value.Int64},
+		{Name: "problem", Kind: value.Text}, // the doctor of every release reads the last column
 	}
 	manages := c.ID.As == "" && access.Manages(c.ID.Role)
 	if !manages {
@@ -37,8 +39,10 @@ func (p *Parts) list(_ context.Context, c *statement.Call, _ *ast.ShowModels) (
 	}
 	var rows [][]value.Value
 	for i := range all {
-		if d := &all[i]; d.Admits(model.Caller{Rights: c.ID}) {
-			rows = append(rows, p.row(d)[:len(columns)])
+		if d := &all[i]; manages {
+			rows = append(rows, p.row(ctx, d))
+		} else if d.Admits(model.Caller{Rights: c.ID}) {
+			rows = append(rows, []value.Value{result.Text(d.Name)})
 		}
 	}
 	if manages {
@@ -62,18 +66,25 @@ func (p *Parts) missingRows(all []model.Definition, width int) (rows [][]value.V
 	return rows
 }
 
-func (p *Parts) row(d *model.Definition) []value.Value {
-	problem := value.NullValue
+func (p *Parts) row(ctx context.Context, d *model.Definition) []value.Value {
+	problem, today := value.NullValue, value.NullValue
 	if err := p.Service.Check(d); err != nil {
 		problem = result.Text(fault.From(err).Message)
 	} else if text := p.Service.Filling().Problems[d.Name]; text != "" {
 		problem = result.Text(text)
 	}
+	if d.DailyTokens > 0 {
+		if n, err := p.Service.TokensToday(ctx, d.Name); err != nil {
+			problem = result.Text("its cap can't be checked: " + fault.From(err).Message)
+		} else {
+			today = value.NewBigInt(n)
+		}
+	}
 	return []value.Value{
 		result.Text(d.Name), result.Text(d.API), result.Text(d.URL), result.Text(d.RemoteName),
 		value.NewBool(d.Sealed != nil), countOrNull(d.Dimensions), countOrNull(d.MaxTokens),
 		result.TextOrNull(d.Options), result.TextOrNull(strings.Join(d.Grants, ", ")),
-		result.TextOrNull(d.By), result.Time(d.Changed), problem,
+		result.TextOrNull(d.By), result.Time(d.Changed), countOrNull(d.DailyTokens), today, problem,
 	}
 }
 

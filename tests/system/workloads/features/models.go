@@ -31,12 +31,14 @@ func models(root *actor) script {
 	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO visitor")
 	const call = "SELECT VECTOR_TO_STRING(EMBED('@_mini', 'abc'))"
 	key := "k"
+	capped := cappedModel{root: root, user: root.newUser("cem"), origin: origin}
 	return script{
 		before: func() {
 			key += "k"
 			root.exec("ALTER MODEL @_mini SET (secret = '%s')", key)
 			root.exec("GRANT EXECUTE ON MODEL @_mini TO user")
 			spender.spendAll()
+			capped.spend()
 		},
 		during: func() {
 			if root.steps <= 100 { // stays within limits.user.model_calls
@@ -50,12 +52,14 @@ func models(root *actor) script {
 				embedByEveryProtocol(ana.at(n), serviceKey, len("Bearer "+key))
 			}
 			spender.spendAll()
+			capped.check()
 			root.exec("REVOKE EXECUTE ON MODEL @_mini FROM user")
 			ana.refuses("PERMISSION_DENIED", call)
 		},
 		last: func() {
 			root.shows("openai", "SHOW MODELS")
 			root.exec("DROP MODEL @_mini")
+			root.exec("DROP MODEL IF EXISTS @_capped")
 		},
 	}
 }
@@ -112,6 +116,38 @@ func (s *modelSpender) spendAll() {
 	}
 	if s.calls == 0 {
 		s.failf("a new user got no calls")
+	}
+}
+
+// cappedModel checks that a user's tokens and a model's cap outlast a fault.
+type cappedModel struct {
+	root, user *actor
+	origin     string
+	since      time.Time // of the first call
+}
+
+const cappedCall = "SELECT EMBED('@_capped', 'two more')" // which is estimated as 2 tokens
+
+func (c *cappedModel) spend() {
+	if !c.root.env.Upgraded() || !c.since.IsZero() {
+		return
+	}
+	c.since = c.root.env.Now()
+	c.root.exec("CREATE MODEL @_capped WITH (api = 'openai', url = '%s/v1', name = 'n', "+
+		"dimensions = 2, daily_tokens = 1000)", c.origin)
+	c.root.exec("GRANT EXECUTE ON MODEL @_capped TO user")
+	c.user.exec(cappedCall)
+	c.root.exec("ALTER MODEL @_capped SET (daily_tokens = 2)")
+}
+
+func (c *cappedModel) check() {
+	if c.since.IsZero() {
+		return
+	}
+	c.user.expect(2, "SELECT SUM(input_tokens) DIV SUM(calls) FROM system.model_usage")
+	const skew = 10 * time.Minute // the cap starts over at midnight, by each node's clock
+	if c.since.Add(-skew).UTC().YearDay() == c.root.env.Now().Add(skew).UTC().YearDay() {
+		c.user.refuses("RATE_LIMIT_EXCEEDED", cappedCall)
 	}
 }
 

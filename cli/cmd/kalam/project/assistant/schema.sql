@@ -1,18 +1,18 @@
 -- The whole back end. In a USER table, each user has their own rows and can't see any others.
 CREATE NAMESPACE app STRICT; USE app;
 
--- The secrets come from .env. Users can't call the models themselves.
+-- The secrets come from .env. Users can't call the models themselves. daily_tokens caps the bill.
 CREATE MODEL chat WITH (api = 'openai', url = 'https://api.openai.com/v1',
-  name = 'gpt-4o-mini', max_tokens = 1000, secret = ?);
+  name = 'gpt-4o-mini', max_tokens = 1000, daily_tokens = 5000000, secret = ?);
 CREATE MODEL embedder WITH (api = 'openai', url = 'https://api.openai.com/v1',
-  name = 'text-embedding-3-small', dimensions = 384, secret = ?);
+  name = 'text-embedding-3-small', dimensions = 384, daily_tokens = 5000000, secret = ?);
 
 -- The conversation is also the memory: the server fills `meaning` from each question.
 CREATE USER TABLE app.turns (
   id       BIGINT AUTO_INCREMENT PRIMARY KEY,
   question VARCHAR(2000) NOT NULL,
   answer   TEXT NOT NULL DEFAULT '',
-  state    ENUM('pending', 'done', 'cut', 'failed') NOT NULL DEFAULT 'pending',
+  state    ENUM('pending', 'done', 'cut', 'failed', 'capped') NOT NULL DEFAULT 'pending',
   cost     INT NOT NULL, -- in credits; a deposit while the turn is pending
   meaning  EMBEDDING(384) EMBED question USING embedder,
   label    VARCHAR(128), -- of the changes by the answer's tools, or of their latest undo or redo
@@ -69,7 +69,7 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
   ) TOOLS (app.add_note) INTO app.turns.answer WHERE id = NEW.id ON ERROR CONTINUE;
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   -- A failed answer is free. Any other costs 1 credit, and 1 more for each 500 tokens.
-  WHEN STEP.reply.finish_reason = 'error' CALL app.settle(NEW.id, 'failed', 0);
+  WHEN STEP.reply.finish_reason = 'error' CALL app.settle(NEW.id, IF(STEP.reply.error_code = 'RATE_LIMIT_EXCEEDED', 'capped', 'failed'), 0);
   WHEN STEP.reply.finish_reason <> 'error' CALL app.settle(NEW.id,
     IF(STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter'), 'cut', 'done'),
     1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 500)

@@ -1,15 +1,15 @@
 -- Generated from schema.sql by kalam migrate diff.
 CREATE NAMESPACE `app` STRICT;
 -- The secret comes from the environment variable KALAM_MODEL_CHAT_SECRET.
-CREATE MODEL `chat` WITH (api = 'openai', max_tokens = 1000, name = 'gpt-4o-mini', url = 'https://api.openai.com/v1', secret = ?);
+CREATE MODEL `chat` WITH (api = 'openai', daily_tokens = 5000000, max_tokens = 1000, name = 'gpt-4o-mini', url = 'https://api.openai.com/v1', secret = ?);
 -- The secret comes from the environment variable KALAM_MODEL_EMBEDDER_SECRET.
-CREATE MODEL `embedder` WITH (api = 'openai', dimensions = 384, name = 'text-embedding-3-small', url = 'https://api.openai.com/v1', secret = ?);
+CREATE MODEL `embedder` WITH (api = 'openai', daily_tokens = 5000000, dimensions = 384, name = 'text-embedding-3-small', url = 'https://api.openai.com/v1', secret = ?);
 -- kalam_closed refuses writes until a table's rules are complete.
 CREATE USER TABLE `app`.`turns` (
   `id` BIGINT NOT NULL DEFAULT SNOWFLAKE_ID(),
   `question` VARCHAR(2000) NOT NULL,
   `answer` TEXT NOT NULL DEFAULT '',
-  `state` ENUM('pending', 'done', 'cut', 'failed') NOT NULL DEFAULT 'pending',
+  `state` ENUM('pending', 'done', 'cut', 'failed', 'capped') NOT NULL DEFAULT 'pending',
   `cost` INT NOT NULL,
   `meaning` EMBEDDING(384) EMBED `question` USING `embedder`,
   `label` VARCHAR(128),
@@ -72,7 +72,7 @@ CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO 
   ) TOOLS (app.add_note) INTO app.turns.answer WHERE id = NEW.id ON ERROR CONTINUE;
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   -- A failed answer is free. Any other costs 1 credit, and 1 more for each 500 tokens.
-  WHEN STEP.reply.finish_reason = 'error' CALL app.settle(NEW.id, 'failed', 0);
+  WHEN STEP.reply.finish_reason = 'error' CALL app.settle(NEW.id, IF(STEP.reply.error_code = 'RATE_LIMIT_EXCEEDED', 'capped', 'failed'), 0);
   WHEN STEP.reply.finish_reason <> 'error' CALL app.settle(NEW.id,
     IF(STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter'), 'cut', 'done'),
     1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 500)

@@ -26,6 +26,12 @@ export const Turn = memo(function Turn({ id, question, answer, state, cost, labe
           {import.meta.env.DEV && <> The server’s log has the reason.</>}
         </p>
       )}
+      {state === "capped" && (
+        <p className="problem">
+          The assistant has reached its usage limit, so you got your credits back. Please try again later.
+          {import.meta.env.DEV && <> See daily_tokens in schema.sql.</>}
+        </p>
+      )}
       {label && <Changes turn={id} label={label} undone={undone} />}
       {state !== "pending" && (
         <footer>

@@ -28,8 +28,8 @@ export interface Turns {
   question: string;
   /** TEXT */
   answer: string;
-  /** ENUM('pending', 'done', 'cut', 'failed') */
-  state: "pending" | "done" | "cut" | "failed";
+  /** ENUM('pending', 'done', 'cut', 'failed', 'capped') */
+  state: "pending" | "done" | "cut" | "failed" | "capped";
   /** INT */
   cost: number;
   /** EMBEDDING(384) */
@@ -48,8 +48,8 @@ export interface NewTurns {
   question: string;
   /** TEXT DEFAULT '' */
   answer?: string;
-  /** ENUM('pending', 'done', 'cut', 'failed') DEFAULT 'pending' */
-  state?: "pending" | "done" | "cut" | "failed";
+  /** ENUM('pending', 'done', 'cut', 'failed', 'capped') DEFAULT 'pending' */
+  state?: "pending" | "done" | "cut" | "failed" | "capped";
   /** INT */
   cost: number;
   /** EMBEDDING(384) */
@@ -98,8 +98,8 @@ export interface Database<_Int64 = string> {
     question: ColumnType<string, string, string>;
     /** TEXT */
     answer: ColumnType<string, string | undefined, string>;
-    /** ENUM('pending', 'done', 'cut', 'failed') */
-    state: ColumnType<"pending" | "done" | "cut" | "failed", "pending" | "done" | "cut" | "failed" | undefined, "pending" | "done" | "cut" | "failed">;
+    /** ENUM('pending', 'done', 'cut', 'failed', 'capped') */
+    state: ColumnType<"pending" | "done" | "cut" | "failed" | "capped", "pending" | "done" | "cut" | "failed" | "capped" | undefined, "pending" | "done" | "cut" | "failed" | "capped">;
     /** INT */
     cost: ColumnType<number, number, number>;
     /** EMBEDDING(384) */
