@@ -160,9 +160,11 @@ test("why is it slow?", async (t) => {
     await see(dialog(phone), "CREATE INDEX");
     await check("phone-costs-plan");
     await click(dialog(phone), "Close");
-    await phone.route("**/v1/api/sql", (route) => route.continue({
-      postData: route.request().postData().replace("SELECT node FROM system.nodes", "SELECT 9 AS node UNION $&"),
-    }));
+    await phone.route("**/v1/api/sql", async (route) => {
+      if (!route.request().postData().includes("SELECT node FROM system.nodes")) return route.continue();
+      const result = await server.sql("SELECT node FROM system.nodes");
+      return route.fulfill({ json: { status: "success", results: [{ ...result, rows: [...result.rows, [9]] }] } });
+    });
     await phone.getByText("These totals leave out node 9.").scrollIntoViewIfNeeded();
     await check("phone-costs-missing");
   });
