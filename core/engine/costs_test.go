@@ -108,7 +108,7 @@ func TestCosts_liveQueries(t *testing.T) {
 		{"an aggregate is shared", "SELECT COUNT(*) FROM chat.messages WHERE content > ?", "10 1", "11 2"},
 		{"a rerun is shared", "SELECT ROW_NUMBER() OVER () FROM chat.messages WHERE content > ?", "10 1", "21 3"},
 		{"a join is updated in part", "SELECT a.id, b.content FROM chat.messages a JOIN chat.messages b " +
-			"ON b.conversation = a.conversation AND b.id = a.id WHERE a.content > ?", "11 1", "13 3"},
+			"ON b.conversation = a.conversation AND b.id = a.id WHERE a.content > ?", "11 1", "15 3"}, // one part for each side
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := open(t, "", engine.Options{Storage: engine.Memory, SlowStatements: time.Nanosecond})
@@ -180,7 +180,6 @@ func TestCosts_killLiveQueryAndStep(t *testing.T) {
 }
 
 func TestCosts_namedLockWait(t *testing.T) {
-	t.Parallel()
 	f, a, b := twoSessions(t, engine.Options{})
 	a.ok("1", "SELECT GET_LOCK('m', 0) AS holder")
 	began := time.Now()
