@@ -9,7 +9,7 @@ import { checkPage, click, dialog, download, go, layoutProblems, openConsole, se
 const messages = 3000;
 const members = ["ana", "ben", "cleo", "greg"];
 const bySender = "SELECT id, text FROM messages WHERE sender = ? ORDER BY id DESC LIMIT 20";
-const ranking = "SELECT sender, RANK() OVER (ORDER BY COUNT(DISTINCT text) DESC) AS place FROM chat.messages GROUP BY 1";
+const ranking = "SELECT sender, COUNT(*) AS n, RANK() OVER (ORDER BY COUNT(DISTINCT text) DESC) AS place FROM chat.messages GROUP BY 1";
 const timeline = "select m.id, m.text, m.imported->>'$.by' as author, (select count(*) from chat.messages as r where r.thread = m.id) " +
   "as replies from chat.messages as m where m.thread is null order by m.id desc limit 50";
 const search = "select _owner as room, snippet(text, $1, 140) as passage from chat.groups.messages " +
@@ -53,6 +53,7 @@ async function startChat(t) {
     socket.send(JSON.stringify({ type: "subscribe", subscription: { id: "1", sql, group } }));
     const first = await until(() => received.find(({ type }) => /initial_data|error/.test(type)), sql);
     assert.equal(first.type, "initial_data_batch", JSON.stringify(first));
+    return received;
   };
   await send("ana", `INSERT INTO messages (text) VALUES ${Array.from({ length: messages }, (_, i) => `('confidential ${i}')`)}`);
   return { server, send, subscribe };
@@ -88,12 +89,12 @@ test("why is it slow?", async (t) => {
   await send("ana", "DELETE FROM messages ORDER BY id LIMIT 1");
   await server.sql("SELECT EMBED('meaning', 'hello')");
 
-  await subscribe("ben", ranking);
-  await until(async () => {
+  const received = await subscribe("ben", ranking);
+  for (let i = 0; i < 20; i++) {
+    received.length = 0;
     await send("cleo", "INSERT INTO messages (text) VALUES (?)", "confidential");
-    const [{ n }] = await server.rows("SELECT SUM(calls) AS n FROM system.statement_stats WHERE statement LIKE '%RANK()%'");
-    return Number(n) >= 20;
-  }, "20 runs of the live query");
+    await until(() => received.some(({ type }) => type === "change"), "another run of the live query");
+  }
   for (let i = 0; i < 102; i++) await send(members[i % 3], bySender, "greg");
   for (let i = 0; i < 200; i++) await send("greg", "SELECT * FROM messages ORDER BY id DESC LIMIT 2000");
 
