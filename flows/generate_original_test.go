@@ -45,7 +45,7 @@ func TestGenerate_rewrite(t *testing.T) {
 		want    string
 	}{
 		{[]modeltest.Reply{brokenReply, says("My ", "draft.")}, "My draft.|stop 10 5 0"},
-		{[]modeltest.Reply{brokenReply, brokenReply, brokenReply}, "my draft|error 0 0 0 MODEL_UNAVAILABLE"},
+		{[]modeltest.Reply{brokenReply, brokenReply, brokenReply}, "my draft|error 8 3 0 MODEL_UNAVAILABLE"},
 		{[]modeltest.Reply{{Text: []string{"My"}, Finish: modelapi.FinishLength}}, "my draft|length 10 5 0"},
 	} {
 		a.provider.Script(c.replies...)

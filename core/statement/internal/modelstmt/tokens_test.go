@@ -79,11 +79,12 @@ func TestDailyTokens_areNotGivenBack(t *testing.T) {
 	f.Fails(root, fault.InvalidParameter, "ALTER MODEL mini SET (daily_tokens = 0)")
 	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 4)")
 	f.provider.OnRequest(func(modeltest.Request) *modeltest.Failure {
-		f.Complete("ERASE USER '" + name + "'")
+		f.Run(root, "DROP USER '"+name+"'")
 		return nil
 	})
 	f.Fails(userNamed(name), fault.UserNotFound, usesModel)
 	f.provider.OnRequest(nil)
+	f.Complete("ERASE USER '" + name + "'")
 	if files := enginetest.FilesContaining(t, f.Dir, name); len(files) > 0 {
 		t.Errorf("the erased user is in %v", files)
 	}
@@ -137,10 +138,10 @@ func TestUsage_isRestored(t *testing.T) {
 	next.Want(root, " (server):1:2\nalice:1:2", usage)
 	next.Fails(bob, fault.RateLimitExceeded, usesModel)
 
-	f.Run(alice, "WAIT FOR JOB '"+f.Job(alice, "EXPORT USER DATA")+"'")
-	if len(enginetest.FilesContaining(t, f.Dir, "model_usage.ndjson")) == 0 {
-		t.Error("the export has no usage")
-	}
+	f.Run(alice, "EXPORT USER DATA")
+	testkit.Eventually(t, "the export has the usage", func() bool {
+		return len(enginetest.FilesContaining(t, f.Dir, "model_usage.ndjson")) > 0
+	})
 }
 
 func TestTokens_needTheUpgrade(t *testing.T) {
