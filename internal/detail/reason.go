@@ -6,7 +6,9 @@ package detail
 
 import (
 	"errors"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
@@ -64,6 +66,9 @@ func Encode(err error) *wire.Error {
 	e := wire.ErrorOf(err)
 	if e != nil {
 		e.Details = string(ReasonOf(err)) + ";" + string(MarksOf(e.Message, err))
+		if wait := fault.From(err).RetryAfter; wait > 0 {
+			e.Details += ";" + strconv.FormatInt(int64(wait), 10)
+		}
 	}
 	return e
 }
@@ -73,6 +78,10 @@ func Decode(sent *wire.Error) *fault.Error {
 	e := sent.Fault()
 	if fields := strings.Split(sent.Details, ";"); len(fields) >= 2 {
 		e.Err = carrier{Reason(fields[0]), Text{sent.Message, Marks(fields[1])}}
+		if len(fields) > 2 {
+			wait, _ := strconv.ParseInt(fields[2], 10, 64) // 0 means unknown
+			e.RetryAfter = time.Duration(wait)
+		}
 	}
 	return e
 }
