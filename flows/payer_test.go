@@ -51,7 +51,7 @@ func TestPayer_whoeverCausesARunPays(t *testing.T) {
 		"a child run":           {alice, paid + "ON RUN DO " + embeds + first + "(RUN FLOW paid) WITH (retries = 0)", post},
 		"a transaction in a group": {alice, paid + "ON INSERT OF shop.asks DO " + embeds,
 			"BEGIN; INSERT INTO shop.room.asks (id) VALUES (%d); COMMIT"},
-		"a stream": {alice, "CREATE STREAM TABLE shop.s (id INT PRIMARY KEY) WITH (TTL = '1h');" + paid + "ON INSERT OF shop.s DO " + embeds,
+		"a stream": {alice, "CREATE STREAM TABLE shop.s (id INT PRIMARY KEY) WITH (TTL = '1h');" + paid + "ON STREAM shop.s DO " + embeds,
 			"INSERT INTO shop.room.s VALUES (%d)"},
 		"a new member": {alice, paid + "ON ACTION 'member joined' DO " + embeds, "ALTER GROUP 'room' ADD MEMBER 'u%d'"},
 	} {
