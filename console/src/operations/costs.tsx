@@ -92,7 +92,7 @@ function Rankings({ now, earlier, order }: { now: Reading; earlier: Reading | un
         <Notice tone="warning">
           <p>
             These totals leave out node{missing.length > 1 && "s"} {missing.join(", ")}. A node is left out if it did not answer or
-            runs an older release; see <a href={href(["operations", "cluster"])}>Nodes and shards</a>.
+            runs an older release; see the tab Nodes and shards.
           </p>
         </Notice>
       )}
