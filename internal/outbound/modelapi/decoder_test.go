@@ -39,6 +39,8 @@ var recordings = []struct {
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"completion_tokens_details":{"reasoning_tokens":900}}}`), "{30 909}"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":39,"cache_read_input_tokens":20}}`), "{30 9}"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":59,"cache_read_input_tokens":20}}`), "{50 9}"},
+	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30.0,"completion_tokens":9.0}}`), "{30 9}"},
+	{OpenAI, events(choice("", "stop"), `{"x_groq":{"usage":{"prompt_tokens":30,"completion_tokens":9}}}`), "{30 9}"},
 	{OpenAIResponses, events(`{"type":"response.completed","response":{"usage":{"input_tokens":30,"output_tokens":9,"total_tokens":939}}}`), "{30 909}"},
 	{OpenAI, events(choice(`"refusal":"No."`, ""), "ping", choice("", "stop"), "[DONE]"), `refusal "No."`},
 	{OpenAI, events(choice(`"content":"\ud83d"`, ""), choice(`"content":"\ude00"`, "eos")), `other "😀"`},

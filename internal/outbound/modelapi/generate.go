@@ -94,7 +94,8 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 ) {
 	s := &stream{reader: newEventReader(body), api: m.API,
 		decoder: decoder{limit: maxAnswerBytes, needsEnd: true}}
-	defer func() { result.UncountedBytes = s.uncountedBytes() }()
+	unreadable := 0 // bytes of an event, which the service bills all the same
+	defer func() { result.UncountedBytes = max(s.uncountedBytes(), unreadable) }()
 	for {
 		e, err := s.next()
 		var failure *Error
@@ -110,7 +111,7 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 		case e.damaged():
 			failure = &Error{Message: errMalformed.Error(), Retryable: true}
 		case s.err != nil:
-			failure = &Error{Message: s.err.Error()}
+			failure, unreadable = &Error{Message: s.err.Error()}, len(e.data)
 		}
 		if failure != nil {
 			return Answer{Usage: s.usage}, m.redact(failure)

@@ -120,16 +120,14 @@ func (d *decoder) decodeOpenAI(e event) {
 			} `json:"delta"`
 			FinishReason string `json:"finish_reason"`
 		} `json:"choices"`
-		Usage struct {
-			Input   int64         `json:"prompt_tokens"`
-			Output  int64         `json:"completion_tokens"`
-			Details outputDetails `json:"completion_tokens_details"`
-			otherCounts
-		} `json:"usage"`
+		Usage chatUsage `json:"usage"`
+		Groq  struct {
+			Usage chatUsage `json:"usage"`
+		} `json:"x_groq"`
 	}
 	d.parse(e.data, &chunk)
-	if u := chunk.Usage; u.Input > 0 || u.Output > 0 {
-		d.usage = u.complete(Usage{u.Input, u.Output}, u.Details)
+	if u := cmp.Or(chunk.Usage, chunk.Groq.Usage); u.Input > 0 || u.Output > 0 {
+		d.usage = u.complete(u.Input, u.Output, u.Details)
 	}
 	for _, choice := range chunk.Choices {
 		d.needsEnd, d.finished = true, d.finished || choice.FinishReason != ""

@@ -131,8 +131,8 @@ func (d *decoder) endResponse(e event) {
 				Reason string `json:"reason"`
 			} `json:"incomplete_details"`
 			Usage struct {
-				Input   int64         `json:"input_tokens"`
-				Output  int64         `json:"output_tokens"`
+				Input   count         `json:"input_tokens"`
+				Output  count         `json:"output_tokens"`
 				Details outputDetails `json:"output_tokens_details"`
 				otherCounts
 			} `json:"usage"`
@@ -140,7 +140,7 @@ func (d *decoder) endResponse(e event) {
 	}
 	d.parse(e.data, &v)
 	r := v.Response
-	d.closed, d.usage = true, r.Usage.complete(Usage{r.Usage.Input, r.Usage.Output}, r.Usage.Details)
+	d.closed, d.usage = true, r.Usage.complete(r.Usage.Input, r.Usage.Output, r.Usage.Details)
 	d.reason = cmp.Or(r.Incomplete.Reason, strings.TrimPrefix(e.kind, "response."))
 	if len(d.items) == 0 {
 		for _, item := range r.Output {

@@ -6,29 +6,41 @@ type Usage struct {
 	OutputTokens int64 // including reasoning
 }
 
+// count is a number of tokens. Some gateways write it as 100.0.
+type count float64
+
+// chatUsage is the usage of a chat completion.
+type chatUsage struct {
+	Input   count         `json:"prompt_tokens"`
+	Output  count         `json:"completion_tokens"`
+	Details outputDetails `json:"completion_tokens_details"`
+	otherCounts
+}
+
 // otherCounts are members of the usage in both of OpenAI's APIs, and in their copies.
 type otherCounts struct {
-	Total      int64 `json:"total_tokens"`
-	CacheWrite int64 `json:"cache_creation_input_tokens"`
-	CacheRead  int64 `json:"cache_read_input_tokens"`
+	Total      count `json:"total_tokens"`
+	CacheWrite count `json:"cache_creation_input_tokens"`
+	CacheRead  count `json:"cache_read_input_tokens"`
 }
 
 type outputDetails struct {
-	Reasoning int64 `json:"reasoning_tokens"`
+	Reasoning count `json:"reasoning_tokens"`
 }
 
 // complete adds the tokens that a service counts beside its input and output. OpenAI includes
 // reasoning in the output and xAI does not, under the same names, so the total decides.
-func (c otherCounts) complete(u Usage, details outputDetails) Usage {
-	switch rest := c.Total - u.InputTokens - u.OutputTokens; {
-	case rest > 0 && (rest == c.CacheWrite+c.CacheRead || u.InputTokens == 0):
-		u.InputTokens += rest
+func (c otherCounts) complete(input, output count, details outputDetails) Usage {
+	switch rest := c.Total - input - output; {
+	case rest > 0 && (rest == c.CacheWrite+c.CacheRead || input == 0):
+		input += rest
 	case rest > 0:
-		u.OutputTokens += rest
-	case details.Reasoning > u.OutputTokens:
-		u.OutputTokens += details.Reasoning
+		output += rest
+	case details.Reasoning > output:
+		output += details.Reasoning
 	}
-	return u
+	const largest = 1 << 53
+	return Usage{int64(min(input, largest)), int64(min(output, largest))}
 }
 
 // uncountedBytes returns the size of the output so far, or 0 if its final count has come.

@@ -41,7 +41,8 @@ func TestPayer_oneBudgetInAllTables(t *testing.T) {
 	f := startWithShare(t, 2)
 	f.Run(root, "ALTER TABLE app.notes ADD reply TEXT DEFAULT ''")
 	f.insertTexts(alice, "one.notes", "alice", 3)
-	f.Run(alice, "BEGIN; INSERT INTO app.two.notes (id, body) VALUES (1, 'alice'); INSERT INTO app.notes (id, body) VALUES (1, 'alice'); COMMIT")
+	f.Run(alice, "BEGIN; INSERT INTO app.two.notes (id, body) VALUES (1, 'alice'); "+
+		"INSERT INTO app.notes (id, body) VALUES (1, 'alice'); COMMIT")
 	for i := range 4 {
 		f.Run(alice, "CALL app.post($1, 'alice')", i)
 		f.Run(engine.Identity{Caller: principal.Visitor, Role: ident.RoleUser}, "CALL app.post($1, 'visitor')", 10+i)

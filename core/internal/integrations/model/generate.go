@@ -45,7 +45,7 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 		began = true
 		return emit(d.Text, true)
 	})
-	if began || ctx.Err() != nil || answer.Usage != (modelapi.Usage{}) {
+	if began || ctx.Err() != nil || answer.Usage != (modelapi.Usage{}) || answer.UncountedBytes > 0 {
 		answer.Usage = withEstimates(answer.Usage, size, answer.UncountedBytes)
 	}
 	defer settle(answer.Usage)

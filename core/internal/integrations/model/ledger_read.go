@@ -138,6 +138,11 @@ func (s *Service) UsageRows(ctx context.Context, id session.Identity, user, firs
 	if err := upgrade.Release05.Require(ctx, s.deps.Tables, "system.model_usage"); err != nil {
 		return nil, err
 	}
+	// An empty result would make a back end bill nothing.
+	if id.Role == ident.RoleService && id.As == "" && user != "" && user != string(id.Caller) {
+		return nil, fault.New(fault.PermissionDenied, "a service sees a user's rows of "+
+			"system.model_usage only while acting for them; use EXECUTE AS USER, or a dba's account")
+	}
 	owners := []ident.UserID{""}
 	if !access.Manages(id.Role) || id.As != "" {
 		owners[0] = cmp.Or(id.As, id.Caller)

@@ -22,7 +22,8 @@ func TestNormalize(t *testing.T) {
 		`UPDATE t SET "f" = FILE("x") WHERE a IS TRUE`:      `UPDATE t SET "f" = FILE(?) WHERE a IS TRUE`,
 		"SELECT 'open": "...",
 
-		"INSERT INTO t VALUES (1, NOW()), (2, $1) ON DUPLICATE KEY UPDATE a = VALUES(a)": "INSERT INTO t VALUES (...) ON DUPLICATE KEY UPDATE a = VALUES(a)",
+		"INSERT INTO t VALUES (1, NOW()), (2, $1) ON DUPLICATE KEY UPDATE a = VALUES(a)": "INSERT INTO t VALUES (...) " +
+			"ON DUPLICATE KEY UPDATE a = VALUES(a)",
 	} {
 		if got := meter.Normalize(sql); got != want {
 			t.Errorf("%s\n got %s\nwant %s", sql, got, want)
