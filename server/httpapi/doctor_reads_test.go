@@ -31,4 +31,5 @@ func TestDoctor_rowsRead(t *testing.T) {
 		!strings.Contains(got, `"sql":"ALTER TABLE app.t ADD INDEX (n)"`) {
 		t.Errorf("the statement was not reported: %s", got)
 	}
+	s.MustSQL(t, root, "CREATE INDEX ON app.t (n)")
 }

@@ -232,8 +232,11 @@ func (p *parser) createIndex() (Kind, Node, error) {
 			"an index does not block writes")
 	}
 	ifNotExists := p.ifNotExists()
-	if err = p.newIndexName(&x); err != nil {
-		return 0, nil, err
+	// The suggestions of EXPLAIN have no name. "on" is a valid one, though.
+	if ifNotExists || !p.is("ON") || p.is("ON", "ON") || p.is("ON", "USING") {
+		if err = p.newIndexName(&x); err != nil {
+			return 0, nil, err
+		}
 	}
 	if err := p.using(); err != nil {
 		return 0, nil, err

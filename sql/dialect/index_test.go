@@ -105,7 +105,7 @@ func actionTexts(actions []ddl.Action) (s string) {
 
 func TestParse_RefusesIndexes(t *testing.T) {
 	for text, want := range map[string]fault.Code{
-		"CREATE INDEX ON t (a)":                     fault.InvalidSQL,
+		"CREATE INDEX IF NOT EXISTS ON t (a)":       fault.InvalidSQL,
 		"CREATE INDEX i":                            fault.InvalidSQL,
 		"CREATE INDEX i ON t":                       fault.InvalidSQL,
 		"CREATE INDEX i ON t ()":                    fault.InvalidSQL,

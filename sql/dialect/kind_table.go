@@ -146,7 +146,7 @@ var kinds = [kindEnd]KindInfo{
 		Form:    "DROP [USER | SHARED | STREAM | TEMPORARY] TABLE [IF EXISTS] [ns.]t, ...",
 		Example: "DROP TABLE IF EXISTS chat.messages"},
 	CreateIndex: {Area: areaTable, Text: "CREATE INDEX", Who: whoCreators, Class: Schema,
-		Form: "CREATE [UNIQUE | FULLTEXT | VECTOR] INDEX [IF NOT EXISTS] i ON [ns.]t (column, ...) " +
+		Form: "CREATE [UNIQUE | FULLTEXT | VECTOR] INDEX [[IF NOT EXISTS] i] ON [ns.]t (column, ...) " +
 			"[WITH (language = 'l', tokenizer = 1 | 2)]",
 		Example: "CREATE INDEX by_sender ON chat.messages (sender, id)"},
 	DropIndex: {Area: areaTable, Text: "DROP INDEX", Who: whoCreators, Class: Schema,

@@ -30,7 +30,7 @@ interface Reading {
 }
 
 const recentMs = 60_000;
-const pageSize = 5;
+const pageSize = 10;
 const textLength = 200;
 const orders = { "Time": "total_ms", "Rows read": "rows_read", "Calls": "calls" } as const;
 type Order = keyof typeof orders;
@@ -112,7 +112,7 @@ function TimeShare({ ms, allMs }: { ms: number; allMs: number }): JSX.Element {
   const share = `${Math.min(100, Math.round(allMs && 100 * ms / allMs))}%`;
   return (
     <span class="time-share">
-      <b>{formatDuration(ms)}</b> <span class="hint">{share}</span>
+      <b>{ms < 60_000 ? formatDuration(ms) : `${formatNumber(Math.round(ms / 1000))} s`}</b> <span class="hint">{share}</span>
       <span class="meter"><span style={{ width: share }} /></span>
     </span>
   );

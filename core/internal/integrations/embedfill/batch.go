@@ -308,7 +308,7 @@ func (c *column) call(
 		return nil, failure
 	} else if err != nil { // no tokens were reserved; the delay keeps the texts from being blamed
 		return nil, &modelapi.Error{Message: err.Error(), Err: err, Retryable: true,
-			RetryAfter: max(fault.From(err).RetryAfter, backoff.Min)}
+			RetryAfter: c.retryTime(err).Sub(c.now())}
 	}
 	if m := c.modelState(); m.failures > 0 {
 		m.pause, m.problem = pause{}, ""

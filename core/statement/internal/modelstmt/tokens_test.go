@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
@@ -36,6 +37,7 @@ func TestUsage_rows(t *testing.T) {
 	f.restart(100)
 	f.Want(alice, "alice:2:2\nalice:1:2", usage)
 	f.Want(alice, "", usage+" WHERE user_id = 'bob'")
+	f.Fails(engine.Identity{Caller: "billing", Role: ident.RoleService}, fault.PermissionDenied, usage+" WHERE user_id = 'bob'")
 	f.Want(root, "bob:1:2", "EXECUTE AS USER 'bob' ("+usage+")")
 	for filter, want := range map[string]string{
 		"user_id = 'g'": "g:1:2", "user_id = ' (server)'": " (server):1:2", "user_id = NULL": "",
