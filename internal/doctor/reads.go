@@ -26,7 +26,7 @@ WHERE age = 1 AND runs >= 100 AND scanned >= 100 * results AND statement NOT LIK
   scanned >= 50000 * runs AND plan LIKE '%All rows of %' AND plan NOT LIKE '% of system.%')
 ORDER BY scanned DESC LIMIT 3`
 
-var suggestedIndex = regexp.MustCompile(`(?m)^An index may help: CREATE INDEX ON (\S+) (\(.*\))$`)
+var suggestedIndex = regexp.MustCompile(`(?m)^An index may help: (CREATE INDEX .*\))$`)
 
 // rowsRead reports frequent statements that read far more rows than they return.
 func rowsRead(ctx context.Context, s *Server) (found []Finding, err error) {
@@ -41,8 +41,7 @@ func rowsRead(ctx context.Context, s *Server) (found []Finding, err error) {
 				number(r[4]), fault.Excerpt(r[0], mostShown)),
 			Do: "See its plan in the console, and docs/operate/why-is-it-slow.md."}
 		if match := suggestedIndex.FindStringSubmatch(r[5]); match != nil {
-			f.Do += " This index may help:"
-			f.SQL = "ALTER TABLE " + match[1] + " ADD INDEX " + match[2] // CREATE INDEX needs a name
+			f.Do, f.SQL = f.Do+" This index may help:", match[1]
 		}
 		found = append(found, f)
 	}

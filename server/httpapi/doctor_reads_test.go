@@ -28,7 +28,7 @@ func TestDoctor_rowsRead(t *testing.T) {
 		t.Errorf("a rare statement, a sum, a large result or the console was reported: %s", got)
 	}
 	if got = report(1, unindexed); !strings.Contains(got, "or write 100: SELECT id FROM app.t WHERE n = ?") ||
-		!strings.Contains(got, `"sql":"ALTER TABLE app.t ADD INDEX (n)"`) {
+		!strings.Contains(got, `"sql":"CREATE INDEX ON app.t (n)"`) {
 		t.Errorf("the statement was not reported: %s", got)
 	}
 	s.MustSQL(t, root, "CREATE INDEX ON app.t (n)")

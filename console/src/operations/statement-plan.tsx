@@ -24,10 +24,8 @@ interface NodeStatement {
 
 export function StatementDialog({ id }: { id: string }): JSX.Element {
   const loaded = useRows<NodeStatement>(`SELECT * FROM system.statement_stats WHERE ${statementId} = $1 ORDER BY plan_at DESC`, [id]);
-  // The suggestion lacks the name that CREATE INDEX needs. ADD INDEX chooses one.
-  const indexes = [...(loaded.data?.[0]?.plan ?? "").matchAll(/^An index may help: CREATE INDEX ON (\S+) (\(.*\))$/gm)]
-    .map(([, table, columns]) => `ALTER TABLE ${table} ADD INDEX ${columns}`).join(";\n");
-  const footer = indexes && <Button kind="primary" onClick={() => openInEditor(indexes)}>Open the index in the editor</Button>;
+  const indexes = loaded.data?.[0]?.plan?.match(/(?<=^An index may help: )CREATE INDEX .*\)$/gm);
+  const footer = indexes && <Button kind="primary" onClick={() => openInEditor(indexes.join(";\n"))}>Open the index in the editor</Button>;
   return (
     <Dialog title="Statement and plan" wide footer={footer}>
       <Await loaded={loaded}>{(rows) => <Details rows={rows} />}</Await>
