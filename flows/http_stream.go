@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
@@ -221,10 +222,18 @@ func (w *textWriter) execute(ctx context.Context, sql string, params []value.Val
 	if err := w.checkErased(); err != nil { // the id may have a new owner by now
 		return err
 	}
+	id := w.id
+	if id.Payer != "" { // who may have been erased, and must not return to system.user_stats
+		payer, err := w.stream.payer(w.run, &ddl.User{Role: w.id.Role})
+		if err != nil {
+			return err
+		}
+		id.Payer = payer
+	}
 	ctx, cancel := w.run.withTimeout(ctx)
 	defer cancel()
 	w.statements++
-	return w.stream.Run(ctx, w.id, exec.Request{SQL: sql, Params: params,
+	return w.stream.Run(ctx, id, exec.Request{SQL: sql, Params: params,
 		Namespace: w.run.namespace(), Depth: w.run.Event.Depth + 1,
 		RequestID: fmt.Sprintf("%s/%d", w.attempt, w.statements)}, sink)
 }

@@ -42,12 +42,17 @@ type Process struct {
 	killed         atomic.Bool
 	erased         atomic.Bool // it is about an erased user, and is not to be remembered
 	previous, next *Process
+	shared         bool // another goroutine has taken it from its list; guarded by list.mu
 
 	erasedInRequestID []ident.UserID // guarded by the lock of the slow statements
 }
 
 // Killed reports whether Kill was called. A nil process never was.
 func (p *Process) Killed() bool { return p != nil && p.killed.Load() }
+
+// Reusable reports whether no other goroutine can refer to a process that has left the Board. A
+// CALL can also be reached through its steps.
+func (p *Process) Reusable() bool { return !p.shared && p.Statement.Kind != dialect.Call }
 
 // internalKinds has the kinds under which work is listed that is not a statement of its own.
 var internalKinds = [...]string{meter.Live: "LIVE QUERY", meter.Procedure: "PROCEDURE STEP"}
@@ -230,7 +235,7 @@ func (b *Board) processes(of ident.UserID) (found []*Process) {
 		l.mu.Lock()
 		for p := l.first; p != nil; p = p.next {
 			if of == "" || p.ID.Caller == of && p.Parent == nil {
-				found = append(found, p)
+				found, p.shared = append(found, p), true
 			}
 		}
 		l.mu.Unlock()
@@ -282,6 +287,9 @@ func (b *Board) Kill(id ident.QueryID, may func(ident.UserID) bool) (of ident.Us
 	p := l.first
 	for p != nil && ident.NewQueryID(b.opts.Node, p.Number) != id {
 		p = p.next
+	}
+	if p != nil {
+		p.shared = true
 	}
 	l.mu.Unlock()
 	if p == nil || !may(p.ID.Caller) {

@@ -14,6 +14,7 @@ import (
 // and there may be no node that has both shards.
 func (r *run) liveEnv(s *reading.State) *result.Env {
 	env := r.env(s)
+	env.Usage = nil // a compiled query outlives the statement
 	if r.of == nil || *r.of == "" || env.Reads == nil {
 		return env
 	}

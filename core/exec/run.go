@@ -119,12 +119,11 @@ func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink
 ) error {
 	both := new(struct { // one allocation
 		run        run
-		process    activity.Process
 		embeddings embeddings
 	})
 	both.run = run{
 		x: x, id: st.ID, req: st.Request, st: st.Parsed, number: st.Number,
-		session: st.State, placedFor: st.Shard, forwardable: st.Forwardable, process: &both.process,
+		session: st.State, placedFor: st.Shard, forwardable: st.Forwardable,
 	}
 	if x.Models != nil && mayEmbed(st.Parsed.Kind) {
 		both.run.embeddings, both.run.embedder = &both.embeddings, (*embedder)(&both.run)
