@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
@@ -224,7 +223,7 @@ func (w *textWriter) execute(ctx context.Context, sql string, params []value.Val
 	}
 	id := w.id
 	if id.Payer != "" { // who may have been erased, and must not return to system.user_stats
-		payer, err := w.stream.payer(w.run, &ddl.User{Role: w.id.Role})
+		payer, err := w.stream.presentPayer(w.run, id.Payer)
 		if err != nil {
 			return err
 		}

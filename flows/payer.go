@@ -106,6 +106,11 @@ func (s *Service) payer(r *run, by *ddl.User) (ident.UserID, error) {
 	if user == "" || by.Role == ident.RoleUser {
 		return "", nil
 	}
+	return s.presentPayer(r, user)
+}
+
+// presentPayer returns who pays now for what a user has caused.
+func (s *Service) presentPayer(r *run, user ident.UserID) (ident.UserID, error) {
 	u, _, err := s.Accounts.Account(user)
 	switch {
 	case err != nil:
