@@ -107,8 +107,8 @@ func (m Model) embedBatch(ctx context.Context, client *http.Client, texts []stri
 			return err
 		}
 	}
-	all.Usage.InputTokens += max(0, cmp.Or(res.Usage.Prompt, res.Usage.Total, res.Evaluated,
-		res.UsageMetadata.Prompt))
+	all.Usage.InputTokens += cmp.Or(res.Usage.Prompt, res.Usage.Total, res.Evaluated,
+		res.UsageMetadata.Prompt).tokens()
 	return nil
 }
 
@@ -153,12 +153,12 @@ type embedResponse struct {
 	} `json:"data"`
 	Embeddings []vector `json:"embeddings"`
 	Usage      struct {
-		Prompt int64 `json:"prompt_tokens"`
-		Total  int64 `json:"total_tokens"`
+		Prompt count `json:"prompt_tokens"`
+		Total  count `json:"total_tokens"`
 	} `json:"usage"`
-	Evaluated     int64 `json:"prompt_eval_count"`
+	Evaluated     count `json:"prompt_eval_count"`
 	UsageMetadata struct {
-		Prompt int64 `json:"promptTokenCount"`
+		Prompt count `json:"promptTokenCount"`
 	} `json:"usageMetadata"`
 }
 

@@ -108,8 +108,11 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 			return answer, nil
 		case err != nil:
 			failure = streamError(ctx, err)
+			if errors.Is(err, ErrNotAStream) || errors.Is(err, errTooLarge) {
+				unreadable = 1 // its size is unknown, but the prompt must count
+			}
 		case e.damaged():
-			failure = &Error{Message: errMalformed.Error(), Retryable: true}
+			failure, unreadable = &Error{Message: errMalformed.Error(), Retryable: true}, len(e.data)
 		case s.err != nil:
 			failure, unreadable = &Error{Message: s.err.Error()}, len(e.data)
 		}

@@ -9,6 +9,8 @@ type Usage struct {
 // count is a number of tokens. Some gateways write it as 100.0.
 type count float64
 
+func (c count) tokens() int64 { return int64(min(max(c, 0), 1<<53)) }
+
 // chatUsage is the usage of a chat completion.
 type chatUsage struct {
 	Input   count         `json:"prompt_tokens"`
@@ -39,8 +41,7 @@ func (c otherCounts) complete(input, output count, details outputDetails) Usage 
 	case details.Reasoning > output:
 		output += details.Reasoning
 	}
-	const largest = 1 << 53
-	return Usage{int64(min(input, largest)), int64(min(output, largest))}
+	return Usage{input.tokens(), output.tokens()}
 }
 
 // uncountedBytes returns the size of the output so far, or 0 if its final count has come.
