@@ -13,6 +13,12 @@ func TestLoad_SignupMakesEveryUserLimitFinite(t *testing.T) {
 		if s.Key == "charge_indexes" { // not a limit: it changes what an existing quota counts, so it is opt-in
 			continue
 		}
+		if s.Key == "model_tokens" { // new in 0.5, and so opt-in; model_calls bounds strangers
+			if v := s.Value(&l.Config); v != "0" {
+				t.Errorf("%s is %s by default", s.Name(), v)
+			}
+			continue
+		}
 		isShare := strings.HasSuffix(s.Key, "memory") // 0 is a share of limits.memory
 		if v := s.Value(&l.Config); (s.Section == "limits.user" && !isShare || s.Name() == "files.quota") && (v == "0" || v == "false") {
 			t.Errorf("%s is unlimited", s.Name())
