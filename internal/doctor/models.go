@@ -56,10 +56,14 @@ func models(ctx context.Context, s *Server) (found []Finding, err error) {
 // calls, since flows, procedures and embedding columns need none.
 func modelCap(r []string, hasStrangers bool) []Finding {
 	const api, dailyTokens, tokensToday = 1, 11, 12
-	if len(r) <= tokensToday || r[api] == "" { // release 0.4, or a missing model
+	if len(r) <= api || r[api] == "" { // a missing model
 		return nil
 	}
-	switch limit := number(r[dailyTokens]); {
+	cell := ""
+	if len(r) > tokensToday { // otherwise no model has a cap
+		cell = r[dailyTokens]
+	}
+	switch limit := number(cell); {
 	case limit == 0 && hasStrangers:
 		return []Finding{{Urgency: Hint,
 			What: fmt.Sprintf("Model %s has no daily cap, and strangers can use this server.", r[0]),

@@ -22,13 +22,13 @@ async function loadUsage(signal: AbortSignal): Promise<Usage[]> {
     select<Usage>("SELECT CAST(day AS CHAR) AS date, model, SUM(calls) AS calls, SUM(input_tokens) AS input, " +
       `SUM(output_tokens) AS output FROM system.model_usage WHERE day >= '${daysAgo(days - 1)}' ` +
       `GROUP BY day, model ORDER BY day DESC, model LIMIT ${listLimit}`, [], { signal }),
-    select<{ model: string; daily_tokens: string | null }>("SHOW MODELS", [], { signal }),
+    select<{ model: string; daily_tokens?: string | null }>("SHOW MODELS", [], { signal }),
   ]);
   const today = daysAgo(0);
   const unused = models.filter(({ model }) => !rows.some((row) => row.date === today && row.model === model))
     .map(({ model }) => ({ date: today, model, calls: "0", input: "0", output: "0" }));
   return [...unused, ...rows].map((row) =>
-    (row.date === today ? { ...row, cap: models.find(({ model }) => model === row.model)?.daily_tokens } : row));
+    (row.date === today ? { ...row, cap: models.find(({ model }) => model === row.model)?.daily_tokens ?? null } : row));
 }
 
 function capUsed({ input, output, cap }: Usage): JSX.Element | undefined {

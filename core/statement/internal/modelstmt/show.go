@@ -48,8 +48,19 @@ func (p *Parts) list(ctx context.Context, c *statement.Call, _ *ast.ShowModels) 
 	if manages {
 		rows = append(rows, p.missingRows(all, len(columns))...)
 	}
+	// Programs may read the released columns by position, so the later ones appear only when in use.
+	if manages && !slices.ContainsFunc(all, usesLaterColumns) {
+		const first = 11
+		end := len(columns) - 1
+		columns = slices.Delete(columns, first, end)
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], first, end)
+		}
+	}
 	return &statement.Answer{Columns: columns, Rows: result.Given(rows)}, nil
 }
+
+func usesLaterColumns(d model.Definition) bool { return d.DailyTokens > 0 }
 
 // missingRows returns a row with only a name and a problem for each model that doesn't exist
 // although an embedding column waits for it, as after the restore of a namespace.

@@ -162,3 +162,11 @@ func TestTokens_needTheUpgrade(t *testing.T) {
 	f.Run(alice, usesModel)
 	f.Want(root, "alice:1:2", usage)
 }
+
+func TestShowModels_keepsReleasedPositionsWithoutCap(t *testing.T) {
+	t.Parallel()
+	f := openWithLimit(t, 3)
+	if got := f.Run(root, "SHOW MODELS"); len(got.Columns) != 12 || len(got.Rows[0]) != 12 {
+		t.Errorf("got %v, want the 12 columns of release 0.4", got)
+	}
+}
