@@ -29,6 +29,8 @@ type question struct {
 	Round  *roundOrder `json:"round,omitempty"`  // in place of all the above
 	Stored string      `json:"stored,omitempty"` // likewise; the id of a run that may have a document
 	Load   bool        `json:"load,omitempty"`   // likewise; it reads the current definitions
+
+	Decide *decisionRequest `json:"decide,omitempty"` // likewise
 }
 
 // Serve answers another node's request to list, explain, retry or cancel runs in a
@@ -48,6 +50,8 @@ func (s *Service) Serve(ctx context.Context, id ident.ShardID, args json.RawMess
 	switch {
 	case q.Round != nil:
 		answer, err = s.roundHere(ctx, id, q.Round)
+	case q.Decide != nil:
+		answer, err = s.decideHere(ctx, id, q.Decide)
 	case q.Load:
 		err = cmp.Or(s.Log.Barrier(ctx, ident.SystemShard), s.load())
 	case q.Stored != "":
@@ -112,8 +116,7 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 	string, error,
 ) {
 	flow, shard, _, ok := parseRunID(run)
-	layout := s.DB.Layout()
-	if !ok || shard > layout.Last() {
+	if !ok || shard > s.DB.Layout().Last() {
 		return "", fault.New(fault.InvalidParameter,
 			"%.60q is not a valid run id; see SHOW FLOW RUNS",
 			run)
@@ -122,6 +125,13 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 		return "", errNoRun(run)
 	}
 	q.Viewer = viewerOf(by)
+	return s.askRunShard(ctx, shard, q, errNoRun(run))
+}
+
+// askRunShard asks the shard in a run's id and those that were split from it, until one has the run.
+func (s *Service) askRunShard(ctx context.Context, shard ident.ShardID, q question, notFound error,
+) (string, error) {
+	layout := s.DB.Layout()
 	for _, id := range withDescendants(layout, shard) {
 		lines, err := ask[string](ctx, s, []ident.ShardID{id}, q)
 		if err == nil {
@@ -131,7 +141,7 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 			return "", err
 		}
 	}
-	return "", cmp.Or(tables.CheckLayout(ctx, s.DB, s.Log, layout), errNoRun(run))
+	return "", cmp.Or(tables.CheckLayout(ctx, s.DB, s.Log, layout), notFound)
 }
 
 func errNoRun(id string) error {

@@ -95,6 +95,9 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 		}
 		return fmt.Sprintf("%sfor other runs to finish; the flow's concurrency is %d", waits,
 			f.Concurrency), nil
+	case r.Approval.pending():
+		return waits + "for its user to approve a tool call, which expires at " +
+			shownTime(r.Approval.Expires), nil
 	case step.Push != nil && r.Push != nil:
 		return fmt.Sprintf("%sto retry some devices at %s (attempts: %d of %d); last error: %s", waits,
 			shownTime(r.Next), r.Push.Attempts, r.of.Retries+1, r.Push.Problem), nil

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -40,15 +41,23 @@ func (g *generation) callTools(ctx context.Context, resumed bool) error {
 	for i := answered; i < len(calls); i++ {
 		result := modelapi.Message{Role: modelapi.RoleTool, CallID: calls[i].ID}
 		text, refused, err := g.callTool(ctx, calls[i], i, resumed && i == answered)
+		if errors.As(err, new(errWait)) {
+			return g.watchRow(ctx, err)
+		}
 		if err != nil {
 			return err
 		}
 		if result.Text, result.IsError = text, refused != ""; result.IsError {
 			result.Text = fault.Excerpt(refused, maxErrorBytes)
 		}
-		g.History, g.ToolCalls = append(g.History, result), g.ToolCalls+1
+		g.History, g.ToolCalls, g.calling = append(g.History, result), g.ToolCalls+1, false
 		if i < maxCallsPerRound { // the refusals of further calls are the same in each attempt
 			if err := g.save(); err != nil {
+				return err
+			}
+		}
+		if i < maxCallsPerRound || i == len(calls)-1 {
+			if err := g.writeParts(ctx); err != nil {
 				return err
 			}
 		}
@@ -64,11 +73,18 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 	t, r := g.stream, g.run
 	at := slices.IndexFunc(g.Tools, func(p ast.ProcedureRef) bool { return p.Name == call.Name })
 	switch {
+	case r.Child != "":
+		return g.awaitFlow()
 	case n >= maxCallsPerRound:
 		return "", fmt.Sprintf("not called: at most %d calls at a time", maxCallsPerRound), nil
 	case at < 0:
 		return "", fmt.Sprintf("there is no tool named %.64q", call.Name), nil
-	case g.RunID != r.ID: // the request's record is not in a backup
+	}
+	tool := g.Tools[at]
+	if refused, err := g.awaitApproval(ctx, tool, call, n); refused != "" || err != nil {
+		return "", refused, err
+	}
+	if g.RunID != r.ID { // the request's record is not in a backup
 		return "The server was restored from a backup during this call, so it is unknown whether " +
 			"the call took effect. Don't repeat it without checking.", "", nil
 	}
@@ -87,7 +103,25 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 	if err != nil {
 		return "", "", err
 	}
-	tool := g.Tools[at]
+	if g.calling = true; isFlowTool(g.FlowGenerate, tool) {
+		return g.callFlow(ctx, tool, call, n, asker)
+	}
+	return g.callProcedure(ctx, tool, call, n, asker, repeated)
+}
+
+// toolCallKey identifies call number n of the current round within the run.
+func (g *generation) toolCallKey(n int) string {
+	return fmt.Sprintf("%s/tool/%d/%d", g.run.stepKey(), g.ToolRounds, n)
+}
+
+func argumentsOf(call modelapi.ToolCall) string {
+	return cmp.Or(strings.TrimSpace(call.Arguments), "{}")
+}
+
+func (g *generation) callProcedure(ctx context.Context, tool ast.ProcedureRef,
+	call modelapi.ToolCall, n int, asker session.Identity, repeated bool,
+) (result, refused string, err error) {
+	t, r := g.stream, g.run
 	refused, err = t.Models.CheckToolArguments(toolName(r.namespace(), tool), call.Arguments)
 	if refused != "" || err != nil {
 		return "", refused, err
@@ -95,9 +129,9 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 	err = t.Run(ctx, asker, exec.Request{
 		SQL: "CALL " + dialect.QuoteIdent(string(cmp.Or(tool.Namespace, r.namespace()))) + "." +
 			dialect.QuoteIdent(tool.Name) + " USING ($1)",
-		Params:    []value.Value{value.NewText(cmp.Or(strings.TrimSpace(call.Arguments), "{}"))},
+		Params:    []value.Value{value.NewText(argumentsOf(call))},
 		Namespace: r.namespace(), Depth: r.Event.Depth + 1, Retry: repeated, Label: g.ToolLabel,
-		RequestID: fmt.Sprintf("flow/%s/%s/tool/%d/%d", r.ID, r.stepKey(), g.ToolRounds, n),
+		RequestID: "flow/" + r.ID + "/" + g.toolCallKey(n),
 	}, func(res *exec.Result) (err error) {
 		t.unpaid.Add(res.Affected / rowsPerRequest)
 		result, err = toolResult(ctx, res)

@@ -300,7 +300,8 @@ func (w *textWriter) reset(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	if t.History > 0 { // it would keep a version even for a write that changes nothing
+	// Even a write that changes nothing would add a version, and wake a waiting step again.
+	if t.History > 0 || w.run.unchanged {
 		return w.correct(ctx, text)
 	}
 	return w.update(ctx, w.setSQL, text)

@@ -30,10 +30,8 @@ func (t *stream) keep() error {
 	batch = batch[:stored]
 	for _, r := range batch {
 		t.countOutcome(r)
-		if flow, _, _, ok := parseRunID(r.Parent); ok && r.State.ended() {
-			if of := t.streamIn(t.id, flow); of != nil {
-				of.hurry(r.Parent)
-			}
+		if r.Parent != "" && r.State.ended() {
+			t.hurryRun(r.Parent)
 		}
 	}
 	t.mu.Lock()

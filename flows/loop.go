@@ -187,6 +187,12 @@ func (r *run) pageName(step, firstRow int) string {
 	return fmt.Sprintf("%s%s%s/%d", r.ID, pageInfix, r.pagesKey(step), firstRow/loopPageRows)
 }
 
+// newPage returns an empty page, which is moved, backed up and removed with the run.
+func (r *run) newPage(name string) *run {
+	return &run{ID: name, Flow: r.Flow, Name: r.Name, Version: r.Version, State: loopPage,
+		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted}}
+}
+
 // runOfPage returns the id of the run that a document belongs to, if its name is that of a page.
 func runOfPage(name string) (id string, isPage bool) {
 	id, _, isPage = strings.Cut(name, pageInfix)
@@ -218,10 +224,10 @@ func (t *stream) storePages(r *run, rows []record) error {
 
 func (t *stream) pageWrite(r *run, at int, rows []record) (writeset.Write, error) {
 	t.mu.Lock()
-	page := t.redacted(&run{ID: r.pageName(r.Step, at), Flow: r.Flow, Name: r.Name,
-		Version: r.Version, State: loopPage,
-		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted},
-		Loops: []loop{{Step: r.Step, At: at, Rows: rows}}, erased: r.erased, Erased: r.Erased})
+	page := r.newPage(r.pageName(r.Step, at))
+	page.Loops = []loop{{Step: r.Step, At: at, Rows: rows}}
+	page.erased, page.Erased = r.erased, r.Erased
+	page = t.redacted(page)
 	t.mu.Unlock()
 	v := t.DB.View()
 	defer v.Release()

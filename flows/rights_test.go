@@ -312,7 +312,7 @@ func TestRights_userCannotTouchAnotherFlow(t *testing.T) {
 	s.refuses(user("alice"), "CREATE OR REPLACE FLOW shop.his ON RUN DO (SELECT 1)", fault.PermissionDenied)
 	for _, sql := range []string{"ALTER FLOW shop.his PAUSE", "DROP FLOW shop.his", "RUN FLOW shop.his", "RETRY FLOW shop.his",
 		"REPLAY FLOW shop.his FROM 'earliest'", "EXPLAIN FLOW RUN '" + run + "'", "RETRY FLOW RUN '" + run + "'",
-		"CANCEL FLOW RUN '" + run + "'"} {
+		"CANCEL FLOW RUN '" + run + "'", "APPROVE TOOL CALL '" + run + ".A'", "DENY TOOL CALL '" + run + ".A'"} {
 		s.refuses(user("alice"), sql, fault.NotFound)
 	}
 }

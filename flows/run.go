@@ -73,6 +73,8 @@ type run struct {
 	Cursor *roundCursor   `json:"cursor,omitempty"` // of the page of a round in a shard
 	After  string         `json:"after,omitempty"`  // the owner's run that has to end first
 
+	Approval *approval `json:"approval,omitempty"` // of the next step, if that is a GENERATE
+
 	// NotBefore is the end of the delay that a service has asked for with Retry-After.
 	NotBefore time.Time `json:"not_before,omitzero"`
 

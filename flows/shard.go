@@ -39,6 +39,7 @@ type shard struct {
 	writingLarge chan struct{} // has a token during a large write; see admitWrite
 	loaded       atomic.Bool   // the streams know of all stored runs
 	warned       sync.Once     // see warnOfDowntime
+	watches      rowWatches
 
 	// These belong to the shard's goroutine.
 	known      *definitions // that the streams have been told of
@@ -194,6 +195,9 @@ func (sh *shard) follow() error {
 // tick stores the positions. It also makes a quiet shard pass the commits that have changed no row,
 // which the queue does not get.
 func (sh *shard) tick() error {
+	for _, id := range sh.watches.takeStale() {
+		sh.hurryRun(id)
+	}
 	if sh.seen == sh.seenAtTick {
 		part, err := sh.Feed.Machine.Partition(sh.id)
 		if err != nil {
@@ -259,7 +263,7 @@ func (sh *shard) look() error {
 			tables[p.Table] = name
 		}
 		ofAll, ofOwner := waitedFor(source{name, ""}), waitedFor(source{name, p.Owner})
-		return ofAll || ofOwner || p.Table == openRuns.ID ||
+		return ofAll || ofOwner || p.Table == openRuns.ID || sh.watches.has(p.Table, p.Owner) ||
 			forTopics && catalog.KeptByID(p.Table) == nil
 	})
 	if err != nil {
@@ -267,6 +271,7 @@ func (sh *shard) look() error {
 	}
 	changed := make(map[string]bool)
 	for _, p := range page.Changed {
+		sh.watches.noteChange(p.Table, p.Owner)
 		name := tables[p.Table]
 		changed[name], woken[source{name, ""}], woken[source{name, p.Owner}] = true, true, true
 	}
@@ -329,7 +334,7 @@ func (sh *shard) warnOfDowntime() {
 }
 
 // adopt finds the runs that were queued by writing their documents: by schedules, RUN FLOW and
-// RETRY FLOW RUN.
+// RETRY FLOW RUN. It also wakes those whose approval was decided.
 func (sh *shard) adopt() error {
 	for sh.adopted < sh.seen {
 		page, err := sh.readTable(openRuns.ID, sh.adopted)
@@ -346,6 +351,9 @@ func (sh *shard) adopt() error {
 			var r run
 			if err := catalog.KeptOpenRuns.Decode(*c.New, &r); err != nil {
 				return err
+			}
+			if id, isPage := runOfPage(r.ID); isPage && r.Approval != nil {
+				sh.hurryRun(id)
 			}
 			if r.State != Queued || !sh.has(&r) {
 				continue

@@ -47,6 +47,7 @@ func (sh *shard) dispatch(changes []recent.Change) error {
 			continue
 		}
 		c.table = changed.Definition
+		sh.watches.noteChange(c.Table, c.Owner)
 		offer := func(f *Flow) bool {
 			is, met := woken[f.ID]
 			if !is {

@@ -41,6 +41,8 @@ func (s *Service) Do(ctx context.Context, c *statement.Call) (*statement.Answer,
 		return s.retryAll(ctx, c, n)
 	case *ast.CancelFlowRun:
 		return s.cancelRun(ctx, c, n)
+	case *ast.DecideToolCall:
+		return s.decide(ctx, c, n)
 	}
 	return nil, fault.New(fault.Internal, "%s is not a flow statement", c.Statement.Kind)
 }

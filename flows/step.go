@@ -230,7 +230,7 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 		conversation := conversationPrefix + r.stepKey()
 		t.resize(r, -r.Outputs[conversation].size())
 		delete(r.Outputs, conversation)
-		r.callPaid = false
+		r.callPaid, r.Approval = false, nil
 	}
 	if input.Kinds == nil {
 		input.Kinds = []inputKind{}

@@ -105,6 +105,8 @@ func (t *stream) rewind(from, upTo clock.Seq) {
 func (t *stream) expect(r *run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// While nobody watched, its call may have been decided or have ended, or its row was stopped.
+	r.hurried = r.Approval.pending() || r.Child != ""
 	t.setAlarm(alarmOf(r))
 }
 

@@ -17,15 +17,33 @@ func (t *stream) waitForRow(ctx context.Context, r *run, id session.Identity, st
 	if err != nil || len(out) > 0 {
 		return out, err
 	}
-	if step.Timeout > 0 && t.Now().Sub(r.Since) >= step.Timeout {
-		return record{}, nil // it goes on all the same; STEP.name has no row
+	var end time.Time
+	if step.Timeout > 0 {
+		if end = r.Since.Add(step.Timeout); !t.Now().Before(end) {
+			return record{}, nil // it goes on all the same; STEP.name has no row
+		}
 	}
-	// The longer it has waited the more rarely it looks, but once a minute at least.
-	wait := errWait{t.Now().Add(min(max(t.Now().Sub(r.Since)/4, time.Second), time.Minute))}
-	if end := r.Since.Add(step.Timeout); step.Timeout > 0 && end.Before(wait.until) {
-		wait.until = end
+	return nil, t.nextPoll(r, end)
+}
+
+const maxPollGap = time.Minute
+
+// nextPoll returns the wait until a step checks again, which grows with the step's age. It is over
+// by end, unless that is zero.
+func (t *stream) nextPoll(r *run, end time.Time) error {
+	until := t.Now().Add(min(max(t.Now().Sub(r.Since)/4, time.Second), maxPollGap))
+	if !end.IsZero() && end.Before(until) {
+		until = end
 	}
-	return nil, wait
+	return errWait{until}
+}
+
+// hurryRun is stream.hurry for a run of any flow.
+func (sh *shard) hurryRun(id string) {
+	flow, _, _, _ := parseRunID(id)
+	if t := sh.streamIn(sh.id, flow); t != nil {
+		t.hurry(id)
+	}
 }
 
 // waitForTime executes WAIT UNTIL TIME. The time is computed once.

@@ -70,7 +70,7 @@ var triedByExample = []string{"USE", "DESCRIBE", "SET READ STALENESS", "ROLLBACK
 
 // triedInFlows are the kinds that need the module flows, whose rights_test.go tries them.
 var triedInFlows = []string{"CREATE FLOW", "ALTER FLOW", "DROP FLOW", "RUN FLOW", "REPLAY FLOW", "RETRY FLOW",
-	"EXPLAIN FLOW RUN", "RETRY FLOW RUN", "CANCEL FLOW RUN"}
+	"EXPLAIN FLOW RUN", "RETRY FLOW RUN", "CANCEL FLOW RUN", "APPROVE TOOL CALL", "DENY TOOL CALL"}
 
 // allAttempts returns the statements to try, and fails the test for a kind that has none.
 func allAttempts(t *testing.T) (all []string) {

@@ -44,7 +44,7 @@ var kindsByEffect = map[effect][]dialect.Kind{
 		dialect.Nack, dialect.ResetConsumerGroup, dialect.DropConsumerGroup, dialect.CreateView,
 		dialect.DropView, dialect.RenameTable, dialect.CreateWebhook, dialect.DropWebhook,
 		dialect.CreateModel, dialect.AlterModel, dialect.GrantModel, dialect.RevokeModel,
-		dialect.DropModel,
+		dialect.DropModel, dialect.ApproveToolCall, dialect.DenyToolCall,
 	},
 	noEffect: {
 		dialect.Select, dialect.Explain, dialect.UseNamespace, dialect.DescribeTable,

@@ -119,8 +119,10 @@ func (p *parser) flowSource(s *ast.FlowSource) (err error) {
 		s.Action, err = p.text("an action, such as 'backup'")
 		return err
 	case p.accept(wordRun):
-		s.Run = true
-		return nil
+		if s.Run = true; p.peek().Kind == LeftParen {
+			s.Signature, err = p.flowSignature()
+		}
+		return err
 	}
 	for {
 		switch word := p.word(); word {

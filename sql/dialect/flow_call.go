@@ -134,30 +134,38 @@ func (p *parser) callStream() (s *ast.FlowStream, err error) {
 	if s.Path, err = p.text("a JSON path, such as '$.choices[0].delta.content'"); err != nil {
 		return nil, err
 	}
-	return s, p.streamTarget(s, len(p.toks))
+	return s, p.streamTarget(s, nil, len(p.toks))
 }
 
-// streamTarget reads INTO [ns.]t.column WHERE condition, up to the token with index end.
-func (p *parser) streamTarget(s *ast.FlowStream, end int) (err error) {
+// streamTarget reads INTO [ns.]t.column WHERE condition, up to the token with index end. Unless
+// parts is nil, PARTS column may precede WHERE.
+func (p *parser) streamTarget(s *ast.FlowStream, parts *string, end int) (err error) {
 	if err := p.expect("INTO"); err != nil {
 		return err
 	}
-	where := p.findKeyword(func(_ int, word string) bool { return word == "WHERE" })
-	if where < p.i+3 || p.kindAt(where-2) != Dot {
+	after := p.findKeyword(func(_ int, word string) bool {
+		return word == "WHERE" || word == wordParts
+	})
+	if after < p.i+3 || p.kindAt(after-2) != Dot {
 		return p.failExpected("table.column WHERE condition")
 	}
-	table := &parser{src: p.src, toks: p.toks[p.i : where-2]}
+	table := &parser{src: p.src, toks: p.toks[p.i : after-2]}
 	if s.Table, err = table.table(false); err != nil {
 		return err
 	}
 	if err := table.end(); err != nil {
 		return err
 	}
-	p.i = where - 1
+	p.i = after - 1
 	if s.Column, err = p.name("a column name"); err != nil {
 		return err
 	}
 	s.Column = strings.ToLower(s.Column)
+	if parts != nil && p.accept(wordParts) {
+		if *parts, err = p.partsColumn(s.Column); err != nil {
+			return err
+		}
+	}
 	if err := p.expect("WHERE"); err != nil {
 		return err
 	}

@@ -1,8 +1,11 @@
 package dialect
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -12,10 +15,17 @@ const (
 	maxTools          = 64
 	defaultToolRounds = 5
 	maxToolRounds     = 20
+
+	defaultApprovalTimeout = 24 * time.Hour
 )
 
-// flowGenerate reads USING model MESSAGES (SELECT ...) [TOOLS (procedure, ...) [ROUNDS n]
-// [LABEL value]] INTO [ns.]t.column WHERE condition [ON ERROR CONTINUE].
+const (
+	wordParts   = "PARTS"
+	wordApprove = "APPROVE"
+	wordDeny    = "DENY"
+)
+
+// flowGenerate reads the clauses after GENERATE; see ast.FlowGenerate.
 func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 	if !p.accept("USING") {
 		return nil, p.failExpected("USING and the name of a model after GENERATE")
@@ -35,17 +45,29 @@ func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 			return nil, err
 		}
 		if p.accept(wordLabel) {
-			into := p.findKeyword(func(_ int, word string) bool { return word == "INTO" })
+			into := p.findKeyword(func(i int, word string) bool {
+				return word == "INTO" || word == "SCHEMA" && p.kindAt(i+1) == String
+			})
 			if g.Label, err = p.textUpTo(into, "a value after LABEL"); err != nil {
 				return nil, err
 			}
 		}
 	}
+	if p.accept("SCHEMA") {
+		if g.Schema, err = p.answerSchema(); err != nil {
+			return nil, err
+		}
+	}
 	end := p.findKeyword(func(i int, word string) bool {
 		return word == "ON" && i+1 < len(p.toks) && p.toks[i+1].Is(p.src, "ERROR")
 	})
-	if err := p.streamTarget(&g.Into, end); err != nil {
+	into := p.i
+	if err := p.streamTarget(&g.Into, &g.Parts, end); err != nil {
 		return nil, err
+	}
+	if g.Approvals != nil && g.Parts == "" {
+		return nil, p.at(into, fault.New(fault.InvalidSQL, "WITH APPROVAL needs a JSON column in which "+
+			"the user sees the call; name it with INTO table.column PARTS column"))
 	}
 	if g.ContinueOnError = p.accept("ON", "ERROR"); g.ContinueOnError {
 		if err := p.expect("CONTINUE"); err != nil {
@@ -55,23 +77,35 @@ func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 	return g, p.end()
 }
 
-// generateTools reads (procedure, ...) [ROUNDS n].
+// answerSchema reads the string after SCHEMA.
+func (p *parser) answerSchema() (string, error) {
+	at := p.i
+	text, err := p.text("a JSON schema in a string")
+	var members map[string]json.RawMessage
+	if err == nil && (json.Unmarshal([]byte(text), &members) != nil || members == nil) {
+		err = p.at(at, fault.New(fault.InvalidParameter,
+			`SCHEMA is not a valid JSON object; write a JSON schema, such as '{"type": "object"}'`))
+	}
+	return text, err
+}
+
+// partsColumn reads the name after PARTS.
+func (p *parser) partsColumn(textColumn string) (string, error) {
+	if p.is("WHERE") || p.kindAt(p.i+1) == Dot {
+		return "", p.failExpected("a column name, without its table, after PARTS")
+	}
+	at := p.i
+	name, err := p.name("a column name")
+	if name = strings.ToLower(name); err == nil && name == textColumn {
+		err = p.at(at, fault.New(fault.InvalidSQL,
+			"column %s already gets the text; name a JSON column after PARTS", name))
+	}
+	return name, err
+}
+
+// generateTools reads (tool, ...) [ROUNDS n].
 func (p *parser) generateTools(g *ast.FlowGenerate) error {
-	err := p.eachInParens(func() error {
-		at := p.i
-		tool, err := p.procedureRef()
-		switch {
-		case err != nil:
-			return err
-		case slices.ContainsFunc(g.Tools, func(t ast.ProcedureRef) bool { return t.Name == tool.Name }):
-			return p.at(at, fault.New(fault.InvalidParameter, "two tools are named %s, and the model "+
-				"doesn't see namespaces; remove or rename one", tool.Name))
-		case len(g.Tools) == maxTools:
-			return p.at(at, fault.New(fault.InvalidParameter, "a step can have at most %d tools", maxTools))
-		}
-		g.Tools = append(g.Tools, tool)
-		return nil
-	})
+	err := p.eachInParens(func() error { return p.generateTool(g) })
 	if err != nil {
 		return err
 	}
@@ -87,4 +121,62 @@ func (p *parser) generateTools(g *ast.FlowGenerate) error {
 	}
 	p.next()
 	return nil
+}
+
+// generateTool reads [FLOW] [ns.]name [WITH APPROVAL [TIMEOUT 'duration']], and adds it to g.
+func (p *parser) generateTool(g *ast.FlowGenerate) error {
+	// A procedure or its namespace may be named flow.
+	namesFlow := !p.endsArgument(p.i+1) && p.kindAt(p.i+1) != Dot && !p.is(wordFlow, wordWith) &&
+		p.accept(wordFlow)
+	at := p.i
+	tool, err := p.procedureRef()
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(g.Tools, func(t ast.ProcedureRef) bool { return t.Name == tool.Name }):
+		return p.at(at, fault.New(fault.InvalidParameter, "two tools are named %s, and the model "+
+			"doesn't see namespaces; remove or rename one", tool.Name))
+	case len(g.Tools) == maxTools:
+		return p.at(at, fault.New(fault.InvalidParameter, "a step can have at most %d tools", maxTools))
+	}
+	if g.Tools = append(g.Tools, tool); namesFlow {
+		g.FlowTools = append(g.FlowTools, tool.Name)
+	}
+	if !p.accept(wordWith) {
+		return nil
+	}
+	if err := p.expect("APPROVAL"); err != nil {
+		return err
+	}
+	if g.Approvals == nil {
+		g.Approvals = make(map[string]time.Duration)
+	}
+	if g.Approvals[tool.Name] = defaultApprovalTimeout; p.accept("TIMEOUT") {
+		g.Approvals[tool.Name], err = p.duration()
+	}
+	return err
+}
+
+// flowSignature reads (name type, ...) [COMMENT 'text'].
+func (p *parser) flowSignature() (*ast.FlowSignature, error) {
+	var declared ast.CreateProcedure
+	err := p.eachInParens(func() error { return p.procedureParam(&declared) })
+	s := &ast.FlowSignature{Params: declared.Params}
+	if err == nil && p.accept("COMMENT") {
+		s.Comment, err = p.text("a comment")
+	}
+	return s, err
+}
+
+// decideToolCall reads APPROVE | DENY TOOL CALL 'id'.
+func (p *parser) decideToolCall(k Kind) (Kind, Node, error) {
+	p.next()
+	if err := p.expect("TOOL", wordCall); err != nil {
+		return 0, nil, err
+	}
+	id, err := p.text("the id of an approval")
+	if err != nil {
+		return 0, nil, err
+	}
+	return p.complete(k, &ast.DecideToolCall{ID: id, Approve: k == ApproveToolCall})
 }

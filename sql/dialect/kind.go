@@ -164,6 +164,8 @@ const (
 	ShowChanges
 	UndoChanges
 	RestoreTable
+	ApproveToolCall
+	DenyToolCall
 	kindEnd
 )
 
@@ -175,7 +177,7 @@ const (
 	Read        Class = iota + 1 // reads tables
 	Write                        // changes rows, through a write set
 	Schema                       // changes the catalogue
-	Account                      // changes users and groups
+	Account                      // changes users, groups and what they have consented to
 	Session                      // changes session state or returns information
 	Transaction                  // begins or ends a transaction
 	Work                         // starts or stops background work

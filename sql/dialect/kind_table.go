@@ -299,14 +299,16 @@ var kinds = [kindEnd]KindInfo{
 	CreateFlow: {Area: areaFlow, Text: "CREATE FLOW", Class: Schema, Who: whoFlows,
 		Form: "CREATE [OR REPLACE] FLOW [ns.]f ON INSERT, UPDATE, DELETE OF [ns.]t | STREAM [ns.]t | " +
 			"SCHEDULE 'cron' [TIME ZONE 'z'] [FOR EACH USER | GROUP | OWNER [IN [ns.]t]] | " +
-			"ACTION 'action' | RUN [WHEN condition] [AS USER 'id'] " +
+			"ACTION 'action' | RUN [(name type, ...) [COMMENT 'text']] " +
+			"[WHEN condition] [AS USER 'id'] " +
 			"DO ([STEP name] [WHEN condition] statement | WAIT '10m' | WAIT UNTIL TIME value | " +
 			"WAIT UNTIL SELECT ... [TIMEOUT '1h'] | FOR EACH name IN (SELECT ...) DO (...) | " +
 			"HTTP GET | POST | PUT | PATCH | DELETE url [HEADERS (name = value, ...)] [BODY value] " +
 			"[ACCEPT (status, ...)] [STREAM 'path' INTO [ns.]t.column WHERE condition] | " +
 			"PUSH TO USER value BODY value [TTL '1d'] [URGENCY 'high'] | GENERATE USING model " +
-			"MESSAGES (SELECT ...) [TOOLS (p, ...) [ROUNDS n] [LABEL value]] " +
-			"INTO [ns.]t.column WHERE condition [ON ERROR CONTINUE] | " +
+			"MESSAGES (SELECT ...) [TOOLS ([FLOW] p [WITH APPROVAL [TIMEOUT '1d']], ...) " +
+			"[ROUNDS n] [LABEL value]] [SCHEMA 'json'] " +
+			"INTO [ns.]t.column [PARTS column] WHERE condition [ON ERROR CONTINUE] | " +
 			"RUN FLOW g [WITH (name = value, ...)]; ...) [WITH (retries = n, " +
 			"backoff = 's', timeout = 's', concurrency = n, owner_concurrency = n, " +
 			"start = 'now' | 'earliest' | seq, missed = 'skip' | 'run', " +
@@ -340,6 +342,13 @@ var kinds = [kindEnd]KindInfo{
 		Form: "RETRY FLOW f [CURRENT VERSION]", Example: "RETRY FLOW chat.welcome CURRENT VERSION"},
 	CancelFlowRun: {Area: areaFlow, Text: "CANCEL FLOW RUN", Class: Work, Who: whoFlows,
 		Form: "CANCEL FLOW RUN 'id'", Example: "CANCEL FLOW RUN '7-3-922597592561352704'"},
+	ApproveToolCall: {Area: areaFlow, Text: "APPROVE TOOL CALL", Class: Account,
+		Who: "any user (only their own)", Form: "APPROVE TOOL CALL 'id'",
+		Example: "APPROVE TOOL CALL '7-3-922597592561352704.K5TQ2ZJH7MWD4XBN'",
+		Note:    "The id is the `approval.id` in the parts of a GENERATE step."},
+	DenyToolCall: {Area: areaFlow, Text: "DENY TOOL CALL", Class: Account,
+		Who: "any user (only their own)", Form: "DENY TOOL CALL 'id'",
+		Example: "DENY TOOL CALL '7-3-922597592561352704.K5TQ2ZJH7MWD4XBN'"},
 
 	CreateProcedure: createProcedureInfo, DropProcedure: dropProcedureInfo, Call: callInfo,
 	GrantExecute: grantExecuteInfo, RevokeExecute: revokeExecuteInfo,

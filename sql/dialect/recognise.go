@@ -63,7 +63,7 @@ var ownWords = []string{
 	wordBackup, wordRun, wordReplay, wordRetry, wordConsume, wordAck, "GRANT", "REVOKE",
 	wordCall, wordCancel, wordRename,
 	wordJoin, wordOpen, wordBlock, wordUnblock,
-	wordExtend, wordNack, wordReset, wordSavepoint, wordUndo,
+	wordExtend, wordNack, wordReset, wordSavepoint, wordUndo, wordApprove, wordDeny,
 }
 
 // notOffered are the first words of statements that are SQL, or will be ours,
@@ -192,6 +192,10 @@ func (p *parser) tierStatement(word string) (Kind, Node, error) {
 		return p.retry()
 	case wordCancel:
 		return p.cancelFlowRun()
+	case wordApprove:
+		return p.decideToolCall(ApproveToolCall)
+	case wordDeny:
+		return p.decideToolCall(DenyToolCall)
 	case wordConsume:
 		return p.consume()
 	case wordAck:

@@ -1,6 +1,7 @@
 package mcpserver
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -178,7 +179,7 @@ func (c *toolCall) execute(ctx context.Context, a *executeArguments) (*output, e
 	if !c.Writes {
 		return nil, errNoWrites
 	}
-	if err := refuseSecrets(c.id.Role, a.SQL); err != nil {
+	if err := cmp.Or(refuseSecrets(c.id.Role, a.SQL), refuseApprovals(a.SQL)); err != nil {
 		return nil, err
 	}
 	label, err := c.labelFor(a)

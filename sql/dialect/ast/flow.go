@@ -3,6 +3,7 @@ package ast
 import (
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
@@ -47,6 +48,14 @@ type FlowSource struct {
 	Run    bool // triggered only by RUN FLOW
 	// Each makes a schedule start one run for each owner. It is nil for a single run.
 	Each *FlowOwners `json:",omitempty"`
+	// Signature lets an ON RUN flow be a tool. It is nil for other flows.
+	Signature *FlowSignature `json:",omitempty"`
+}
+
+// FlowSignature is (name type, ...) [COMMENT 'text'] after ON RUN.
+type FlowSignature struct {
+	Params  []ProcedureParam `json:",omitempty"`
+	Comment string           `json:",omitempty"`
 }
 
 // FlowOwners is FOR EACH USER | GROUP | OWNER [IN t].
@@ -78,8 +87,9 @@ type FlowStep struct {
 	Generate *FlowGenerate `json:",omitempty"`
 }
 
-// FlowGenerate is GENERATE USING model MESSAGES (SELECT ...) [TOOLS (procedure, ...) [ROUNDS n]
-// [LABEL value]] INTO [ns.]t.column WHERE condition [ON ERROR CONTINUE].
+// FlowGenerate is GENERATE USING model MESSAGES (SELECT ...) [TOOLS (tool, ...) [ROUNDS n]
+// [LABEL value]] [SCHEMA 'json'] INTO [ns.]t.column [PARTS column] WHERE condition
+// [ON ERROR CONTINUE].
 type FlowGenerate struct {
 	Model           string
 	Messages        string         // query as written
@@ -88,6 +98,13 @@ type FlowGenerate struct {
 	Label           string         `json:",omitempty"` // expression as written; "" for the default
 	Into            FlowStream     // without a Path
 	ContinueOnError bool           `json:",omitempty"`
+
+	Parts  string `json:",omitempty"` // a column of the row, in lower case
+	Schema string `json:",omitempty"` // a JSON object
+	// FlowTools has the names of the Tools that are flows. Names are unique without namespaces.
+	FlowTools []string `json:",omitempty"`
+	// Approvals has the names of the Tools WITH APPROVAL, and how long a call of each may wait.
+	Approvals map[string]time.Duration `json:",omitempty"`
 }
 
 // FlowPush is PUSH TO USER value BODY value [TTL 'duration'] [URGENCY 'level'].
@@ -213,6 +230,15 @@ type CancelFlowRun struct{ ID string }
 // Object returns the ID of the run.
 func (n *CancelFlowRun) Object() string { return n.ID }
 
+// DecideToolCall is APPROVE TOOL CALL 'id' or DENY TOOL CALL 'id'.
+type DecideToolCall struct {
+	ID      string
+	Approve bool
+}
+
+// Object returns the ID of the approval, shortened if it is too long to be one.
+func (n *DecideToolCall) Object() string { return fault.Excerpt(n.ID, 100) }
+
 // RetryFlowRun is RETRY FLOW RUN 'id' [CURRENT VERSION].
 type RetryFlowRun struct {
 	ID             string
@@ -233,3 +259,4 @@ func (*ExplainFlowRun) node() {}
 func (*RetryFlowRun) node()   {}
 func (*RetryFlow) node()      {}
 func (*CancelFlowRun) node()  {}
+func (*DecideToolCall) node() {}

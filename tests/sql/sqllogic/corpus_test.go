@@ -120,6 +120,8 @@ var ofOthers = map[dialect.Kind]bool{
 	dialect.ClusterTransfer: true, dialect.ClusterRebalance: true,
 	dialect.ClusterUpgrade: true, dialect.ClusterSnapshot: true, dialect.ClusterRecover: true,
 	dialect.ClusterSplit: true, // which would split the shards of other scripts
+
+	dialect.ApproveToolCall: true, dialect.DenyToolCall: true, // of a model's call
 }
 
 // TestCorpus_CoversStatements fails when a kind of statement or a data type of

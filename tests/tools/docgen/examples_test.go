@@ -17,6 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
@@ -45,6 +47,7 @@ var root = engine.Identity{Caller: "root", Role: ident.RoleDBA}
 type database struct {
 	*engine.Engine
 	t        *testing.T
+	provider *modeltest.Server
 	session  *engine.Session
 	attached map[string]string // files that are sent with each request
 	examples map[string]string // by the name of the statement
@@ -54,10 +57,10 @@ type database struct {
 // openDatabase opens an engine whose cloud buckets are temporary directories.
 func openDatabase(t *testing.T) *database {
 	t.Helper()
-	buckets := t.TempDir()
+	buckets, provider := t.TempDir(), modeltest.Start(t)
 	o := engine.Options{
 		Shards: 2, SyncInterval: time.Second, Flows: flows.Open(flows.Options{}),
-		Models: engine.ModelOptions{Hosts: []string{"api.openai.com"}}, // only defined, never called
+		Models: engine.ModelOptions{Hosts: []string{"api.openai.com", provider.Host}}, // the first is only defined, never called
 		Objects: object.Options{
 			Cloud: func(ctx context.Context, l object.Location, _ object.Credentials, o object.Options) (object.Bucket, error) {
 				dir := filepath.Join(buckets, l.Bucket, l.Prefix)
@@ -73,7 +76,7 @@ func openDatabase(t *testing.T) *database {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &database{Engine: db, t: t, session: db.NewSession(), examples: map[string]string{}, notRun: map[string]bool{}}
+	d := &database{Engine: db, t: t, provider: provider, session: db.NewSession(), examples: map[string]string{}, notRun: map[string]bool{}}
 	t.Cleanup(func() {
 		d.session.Close()
 		if err := db.Close(); err != nil {
@@ -319,6 +322,27 @@ func (d *database) flowExamples() {
 	d.runWith("RETRY FLOW", "chat.welcome", "chat.nightly")
 	d.runWith("CANCEL FLOW RUN", exampleRun, failed)
 	d.exec("DROP FLOW chat.nightly")
+	d.approvalExamples()
+}
+
+func (d *database) approvalExamples() {
+	d.provider.Respond(func(modeltest.Request) modeltest.Reply {
+		return modeltest.Reply{ToolCalls: []modelapi.ToolCall{{Name: "pay", Arguments: "{}"}}}
+	})
+	d.exec(`CREATE MODEL bot WITH (api = 'openai', url = '` + d.provider.URL(modelapi.OpenAI) + `', name = 'n',
+			secret = '` + modeltest.Secret + `');
+		CREATE NAMESPACE bot; CREATE TABLE bot.turns (id INT PRIMARY KEY, answer TEXT, parts JSON);
+		CREATE PROCEDURE bot.pay() DO (SELECT 1);
+		CREATE FLOW bot.answer ON INSERT OF bot.turns DO (GENERATE USING bot
+			MESSAGES (SELECT 'user' AS role, 'Pay.' AS content) TOOLS (pay WITH APPROVAL)
+			INTO turns.answer PARTS parts WHERE id = NEW.id)`)
+	for i, name := range []string{"APPROVE TOOL CALL", "DENY TOOL CALL"} {
+		d.exec(fmt.Sprintf("EXECUTE AS USER 'root' (INSERT INTO bot.turns (id) VALUES (%d))", i))
+		waiting := d.await(fmt.Sprintf("SELECT parts->>'$[1].approval.id' AS approval FROM bot.*.turns "+
+			"WHERE id = %d AND parts->>'$[1].state' = 'approval-requested'", i))
+		d.runWith(name, exampleRun+".K5TQ2ZJH7MWD4XBN", waiting["approval"])
+	}
+	d.exec("DROP NAMESPACE bot CASCADE; DROP MODEL bot")
 }
 
 func (d *database) topicExamples() {

@@ -27,19 +27,76 @@ func generate(root *actor) script {
 		"INTO asks.answer WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
 		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', " +
 		"owner_concurrency = 8)")
+	decided := approvals(root)
 	const maxAsks = 100 // stays within limits.user.model_calls
 	return script{
+		before: decided.before,
 		during: func() {
 			if root.steps <= maxAsks {
 				ana.exec("INSERT INTO @.asks (id) VALUES (%d)", root.steps)
+				decided.during()
 			}
 		},
 		after: func() {
+			decided.after()
 			asks := min(root.steps, maxAsks)
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes "+
 				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana'")
+		},
+	}
+}
+
+// approvals adds calls that wait, and checks that only the approved ones are made, once each.
+func approvals(root *actor) script {
+	ben := root.newUser("ben")
+	root.exec("CREATE TABLE @.turns (id INT PRIMARY KEY, answer TEXT, parts JSON)")
+	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO user")
+	const inState = " FROM @.turns WHERE parts->>'$[2].state' = "
+	asked, decided := 0, 0
+	ask := func() {
+		ben.exec("INSERT INTO @.turns (id) VALUES (%d)", asked)
+		asked++
+	}
+	decideNext := func() error {
+		ids := ben.exec("SELECT parts->>'$[2].approval.id' AS approval"+inState+
+			"'approval-requested' AND id = %d", decided).column("approval")
+		if len(ids) == 0 {
+			return fmt.Errorf("turn %d does not ask for approval", decided)
+		}
+		root.refuses("NOT_FOUND", "APPROVE TOOL CALL '%s'", ids[0])
+		if decided++; decided%2 == 0 {
+			ben.exec("APPROVE TOOL CALL '%s'", ids[0])
+		} else {
+			ben.exec("DENY TOOL CALL '%s'", ids[0])
+		}
+		return nil
+	}
+	return script{
+		before: func() {
+			if !root.env.Upgraded() {
+				return
+			}
+			root.exec("CREATE OR REPLACE FLOW @.ask_first ON INSERT OF @.turns DO (GENERATE USING @_chat " +
+				"MESSAGES (SELECT 'user' AS role, 'why?' AS content) " +
+				"TOOLS (note WITH APPROVAL TIMEOUT '365d') " +
+				"INTO turns.answer PARTS parts WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms')")
+			ask()
+			ask()
+		},
+		during: func() {
+			if decideNext() == nil {
+				ask()
+			}
+		},
+		after: func() {
+			for decided < asked {
+				ben.eventually(decideNext)
+			}
+			ben.await(asked/2, "SELECT COUNT(*)"+inState+"'output-available'")
+			ben.await(asked-asked/2, "SELECT COUNT(*)"+inState+"'output-denied'")
+			ben.expect(asked/2, "SELECT COUNT(*) FROM @.notes")
 		},
 	}
 }

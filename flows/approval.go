@@ -1,0 +1,175 @@
+package flows
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// A call of a tool WITH APPROVAL makes its run wait until there is a decision. Invariants:
+//
+//   - The call and its approval are stored in the run before the row shows them. The row's parts are
+//     never read back, so writing them changes neither.
+//   - A decision is a page of the run that is inserted once, by the statement or by the expiry; see
+//     approval_decide.go. It needs no worker, so it is accepted while the run is queued or paused.
+//   - The decision is copied into the run before the call is made. So a restored run without one
+//     has not made the call. It asks again under a new id, because the old one may have been used
+//     after the backup.
+//
+// See docs/adr/0126-tool-approvals.md.
+
+// approval is the latest request of a run for its user's consent. It is never changed in place,
+// since copies of the run share it.
+type approval struct {
+	ID      string    `json:"id"`   // the run's id, a dot and a random token
+	Call    string    `json:"call"` // see toolCallKey
+	Tool    string    `json:"tool"` // a hash of the tool's name and definition
+	Expires time.Time `json:"expires"`
+
+	Approved *bool  `json:"approved,omitempty"` // nil until there is a decision
+	Reason   string `json:"reason,omitempty"`   // why the call is not made
+	Request  string `json:"request,omitempty"`  // identifies the statement that decided
+}
+
+// The reasons for not making a call, which the model and the user both get.
+const (
+	reasonDenied   = "the user denied the call"
+	reasonExpired  = "the call was not approved in time"
+	reasonReplaced = "the tool was changed while the call waited for approval"
+)
+
+const approvalTokenLength = 16
+
+func (a *approval) pending() bool { return a != nil && a.Approved == nil }
+
+func (a approval) denied(reason string) *approval {
+	a.Approved, a.Reason = new(false), reason
+	return &a
+}
+
+func runOfApproval(id string) string {
+	run, _, _ := strings.Cut(id, ".")
+	return run
+}
+
+// awaitApproval returns an errWait until call number n of the round has a decision, if it needs
+// one. refused is "" if the call may be made.
+func (g *generation) awaitApproval(ctx context.Context, tool ast.ProcedureRef,
+	call modelapi.ToolCall, n int,
+) (refused string, err error) {
+	r := g.run
+	ctx, cancel := r.withTimeout(ctx)
+	defer cancel()
+	switch a, timeout := r.Approval, g.Approvals[tool.Name]; {
+	case a == nil || a.Call != g.toolCallKey(n):
+		if timeout == 0 {
+			return "", nil
+		}
+		if refused, err = g.checkArguments(tool, call); refused != "" || err != nil {
+			return refused, err
+		}
+		err = g.requestApproval(ctx, tool, n, g.stream.Now().Add(timeout))
+	case a.pending() && runOfApproval(a.ID) != r.ID:
+		err = g.requestApproval(ctx, tool, n, a.Expires)
+	}
+	if err == nil && r.Approval.pending() {
+		err = g.takeDecision(ctx, tool, n)
+	}
+	if err != nil || *r.Approval.Approved {
+		return "", err
+	}
+	return "not called: " + r.Approval.Reason, nil
+}
+
+// checkArguments refuses arguments that can't be shown as they would be used, such as a name that
+// is given twice.
+func (g *generation) checkArguments(tool ast.ProcedureRef, call modelapi.ToolCall) (
+	refused string, err error,
+) {
+	if isFlowTool(g.FlowGenerate, tool) {
+		_, refused, err = g.flowArguments(tool, call)
+		return refused, err
+	}
+	var members map[string]json.RawMessage
+	if err := wire.DecodeStrict([]byte(argumentsOf(call)), &members); err != nil {
+		return "not called: " + fault.From(err).Message, nil
+	}
+	return g.stream.Models.CheckToolArguments(toolName(g.run.namespace(), tool), call.Arguments)
+}
+
+func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef, n int,
+	expires time.Time,
+) error {
+	hash, err := g.hashTool(ctx, tool)
+	if err != nil {
+		return err
+	}
+	return g.storeApproval(ctx, n, &approval{ID: g.run.ID + "." + rand.Text()[:approvalTokenLength],
+		Call: g.toolCallKey(n), Tool: hash, Expires: expires.UTC()})
+}
+
+// takeDecision copies the decision on the pending approval into the run, or returns an errWait.
+func (g *generation) takeDecision(ctx context.Context, tool ast.ProcedureRef, n int) error {
+	t, r := g.stream, g.run
+	decided, err := t.readDecision(t.id, r.Approval.ID)
+	if err == nil && decided == nil {
+		if t.Now().Before(r.Approval.Expires) {
+			return t.nextPoll(r, r.Approval.Expires)
+		}
+		decided, err = t.insertDecision(ctx, t.id, r, r.Approval.denied(reasonExpired))
+	}
+	if err != nil {
+		return err
+	}
+	if *decided.Approved {
+		if hash, err := g.hashTool(ctx, tool); err != nil {
+			return err
+		} else if hash != decided.Tool {
+			decided = decided.denied(reasonReplaced)
+		}
+	}
+	return g.storeApproval(ctx, n, decided)
+}
+
+// storeApproval makes the approval of call number n durable, and then shows it in the row.
+func (g *generation) storeApproval(ctx context.Context, n int, a *approval) error {
+	set := func(a *approval) {
+		g.stream.mu.Lock()
+		defer g.stream.mu.Unlock()
+		g.run.Approval = a
+	}
+	previous := g.run.Approval
+	set(a)
+	g.setApproval(n, approvalPart{ID: a.ID, Approved: a.Approved, Reason: a.Reason})
+	if err := g.save(); err != nil {
+		set(previous)
+		return err
+	}
+	return g.writeParts(ctx)
+}
+
+// hashTool returns a text that changes when a tool is dropped or gets another definition, in which
+// the same arguments could mean something else.
+func (g *generation) hashTool(ctx context.Context, tool ast.ProcedureRef) (string, error) {
+	table, name := catalog.KeptProcedures, toolName(g.run.namespace(), tool)
+	if isFlowTool(g.FlowGenerate, tool) {
+		table = catalog.KeptFlows
+	}
+	if err := g.stream.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return "", err
+	}
+	var definition struct{ Text string }
+	_, err := g.stream.Get(table, name, &definition)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(name+" "+definition.Text))), err
+}

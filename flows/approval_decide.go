@@ -1,0 +1,128 @@
+package flows
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// decisionRequest is APPROVE or DENY TOOL CALL, as the leader of the run's shard gets it.
+type decisionRequest struct {
+	ID      string       `json:"id"`
+	User    ident.UserID `json:"user"`
+	Approve bool         `json:"approve"`
+	Request string       `json:"request"` // the same for each copy of one statement
+}
+
+// maxApprovalIDBytes is more than any id has, and keeps the name of its page valid.
+const maxApprovalIDBytes = 100
+
+// errNoApproval does not tell another user whether the id exists.
+func errNoApproval(id string) error {
+	return fault.New(fault.NotFound, "no tool call %.100q is waiting for your approval; it may have "+
+		"been decided, have expired or be another user's, so read approval.id from the parts again", id)
+}
+
+func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideToolCall) (
+	*statement.Answer, error,
+) {
+	if w, ok := c.Runner.(statementWriter); !ok || w.Depth() != 0 || c.Statement.As != "" {
+		return nil, fault.New(fault.PermissionDenied, "%s can't run in a flow or with EXECUTE AS USER; "+
+			"send it from the client of the user who asked", c.Statement.Kind)
+	}
+	_, shard, _, ok := parseRunID(runOfApproval(n.ID))
+	if !ok || len(n.ID) > maxApprovalIDBytes || !strings.Contains(n.ID, ".") {
+		return nil, errNoApproval(n.ID)
+	}
+	request, err := c.Request()
+	if err != nil {
+		return nil, err
+	}
+	receipt, err := s.receiptOf(c.ID, request)
+	if err != nil {
+		return nil, err
+	}
+	line, err := s.askRunShard(ctx, shard, question{Decide: &decisionRequest{ID: n.ID,
+		User: c.ID.User(), Approve: n.Approve, Request: cmp.Or(receipt, rand.Text())}},
+		errNoApproval(n.ID))
+	return said("%s", line), err
+}
+
+// decideHere stores a decision in a shard that this node leads. shard.adopt then wakes the run.
+func (s *Service) decideHere(ctx context.Context, shard ident.ShardID, d *decisionRequest) (
+	string, error,
+) {
+	if err := s.Log.Barrier(ctx, shard); err != nil {
+		return "", err
+	}
+	decided, err := s.readDecision(shard, d.ID)
+	if err == nil && decided == nil {
+		decided, err = s.decideFirst(ctx, shard, d)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case decided.Request != d.Request:
+		return "", errNoApproval(d.ID)
+	case *decided.Approved:
+		return "tool call approved", nil
+	}
+	return "tool call denied", nil
+}
+
+// decideFirst is insertDecision for a statement, if the call is waiting for the statement's user.
+func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decisionRequest) (
+	*approval, error,
+) {
+	id := runOfApproval(d.ID)
+	if _, _, err := s.one(shard, id); err != nil { // its flow or owner is gone, or it has moved
+		return nil, err
+	}
+	r, err := s.readRun(shard, id)
+	if err != nil {
+		return nil, err
+	}
+	if r == nil || r.State.ended() || r.askerID() != d.User || !r.Approval.pending() ||
+		r.Approval.ID != d.ID || !s.Now().Before(r.Approval.Expires) {
+		return nil, errNoApproval(d.ID)
+	}
+	decided := *r.Approval
+	if decided.Approved, decided.Request = &d.Approve, d.Request; !d.Approve {
+		decided.Reason = reasonDenied
+	}
+	return s.insertDecision(ctx, shard, r, &decided)
+}
+
+// decisionPage returns the name of the page with the decision on an approval.
+func decisionPage(id string) string { return strings.Replace(id, ".", pageInfix+"approval/", 1) }
+
+// readDecision returns the decision on an approval, or nil if there is none yet.
+func (s *Service) readDecision(shard ident.ShardID, id string) (*approval, error) {
+	var page run
+	_, err := s.On(shard).Get(catalog.KeptOpenRuns, decisionPage(id), &page)
+	return page.Approval, err
+}
+
+// insertDecision stores a decision unless another came first, and returns the one that counts.
+func (s *Service) insertDecision(ctx context.Context, shard ident.ShardID, r *run, a *approval) (
+	first *approval, err error,
+) {
+	page := r.newPage(decisionPage(a.ID))
+	page.Approval = a
+	err = system.Retry(ctx, func() (err error) {
+		if first, err = s.readDecision(shard, a.ID); first != nil || err != nil {
+			return err
+		}
+		first = a
+		return s.On(shard).Put(ctx, catalog.KeptOpenRuns, page.ID, page, 0, ownerFence(r))
+	})
+	return first, err
+}
