@@ -19,7 +19,7 @@ import (
 
 // A call of a tool WITH APPROVAL makes its run wait until there is a decision. Invariants:
 //
-//   - The call and its approval are stored in the run before the row shows them. The row's parts are
+//   - The call and its approval are stored in the run before the row shows them. The parts are
 //     never read back, so writing them changes neither.
 //   - A decision is a page of the run that is inserted once, by the statement or by the expiry; see
 //     approval_decide.go. It needs no worker, so it is accepted while the run is queued or paused.

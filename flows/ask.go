@@ -128,7 +128,7 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 	return s.askRunShard(ctx, shard, q, errNoRun(run))
 }
 
-// askRunShard asks the shard in a run's id and those that were split from it, until one has the run.
+// askRunShard asks the shard in a run's id and then its descendants, until one has the run.
 func (s *Service) askRunShard(ctx context.Context, shard ident.ShardID, q question, notFound error,
 ) (string, error) {
 	layout := s.DB.Layout()

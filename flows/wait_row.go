@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// A GENERATE step that waits for a tool has to notice that its row was stopped or deleted. It polls,
+// A GENERATE step that waits for a tool must notice that its row was stopped or deleted. It polls,
 // but after a while only once a minute. So the shard also wakes it at the next tick after its owner
 // has changed any row of that table. This is only a shortcut: it is not stored, and it misses a row
 // of another owner.
