@@ -355,6 +355,7 @@ func TestApproval_needsClusterUpgrade(t *testing.T) {
 	a.restartBeforeUpgrade()
 	for _, sql := range []string{approvalFlow("note WITH APPROVAL"), approvalFlow("note"), approveSQL("1-1-1.A"),
 		answerFlow(theQuestion + " TOOLS (FLOW f)" + intoAnswer), answerFlow(theQuestion + " SCHEMA '{}'" + intoAnswer),
+		"CREATE FLOW shop.f ON RUN DO (SELECT 1) WITH (keep_texts = false)", "ALTER FLOW shop.f SET (keep_texts = false)",
 		"CREATE FLOW shop.f ON RUN () DO (SELECT 1)"} {
 		a.refuses(root, sql, fault.Unsupported)
 	}

@@ -19,7 +19,9 @@ func (s *Service) Callers(id session.Identity, procedure string) (calls []depend
 		}
 		for i := range f.Steps {
 			if g := f.Steps[i].Generate; g != nil && slices.ContainsFunc(g.Tools,
-				func(tool ast.ProcedureRef) bool { return toolName(f.Namespace, tool) == procedure }) {
+				func(tool ast.ProcedureRef) bool {
+					return !isFlowTool(g, tool) && toolName(f.Namespace, tool) == procedure
+				}) {
 				calls = append(calls, dependant.Call{Flow: f.FullName(), Step: f.Steps[i].Name, ByName: true})
 			}
 			n := s.callOf(f, i)
@@ -64,13 +66,19 @@ func (s *Service) callOf(f *Flow, step int) *ast.Call {
 	return n
 }
 
-// childName returns the full name of the flow that a step runs, or "" if it runs none.
-func (f *Flow) childName(step int) string {
-	n := f.Steps[step].Run
-	if n == nil {
-		return ""
+// childNames returns the full names of the flows that a step runs or offers as tools.
+func (f *Flow) childNames(step int) (names []string) {
+	if n := f.Steps[step].Run; n != nil {
+		return []string{string(cmp.Or(n.Namespace, f.Namespace)) + "." + n.Flow}
 	}
-	return string(cmp.Or(n.Namespace, f.Namespace)) + "." + n.Flow
+	if g := f.Steps[step].Generate; g != nil {
+		for _, tool := range g.Tools {
+			if isFlowTool(g, tool) {
+				names = append(names, toolName(f.Namespace, tool))
+			}
+		}
+	}
+	return names
 }
 
 // warnOfRunners names the steps that run a dropped flow, in the flows that the caller may see.
@@ -78,7 +86,7 @@ func (s *Service) warnOfRunners(c *statement.Call, dropped string) {
 	var calls []dependant.Call
 	for f := range s.defs.Load().find(indexKey{kind: byChild, name: dropped}) {
 		for i := range f.Steps {
-			if sees(c.ID, f) && f.childName(i) == dropped {
+			if sees(c.ID, f) && slices.Contains(f.childNames(i), dropped) {
 				calls = append(calls, dependant.Call{Flow: f.FullName(), Step: f.Steps[i].Name})
 			}
 		}

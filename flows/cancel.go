@@ -49,16 +49,19 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 	}
 	message := "run " + id + " is cancelled"
 	for children := 1; ; children++ {
-		step := r.step()
-		if step == nil || step.Run == nil {
+		child := r.Child
+		if step := r.step(); step != nil && step.Run != nil {
+			f, err := s.read(r.nameOf(step.Run))
+			if err != nil || f == nil {
+				return message, err
+			}
+			child = r.childID(f)
+		}
+		if child == "" {
 			return message, nil
 		}
-		f, err := s.read(r.nameOf(step.Run))
-		if err != nil || f == nil {
-			return message, err
-		}
 		parent := r
-		r, err = s.cancelOne(ctx, shard, r.childID(f))
+		r, err = s.cancelOne(ctx, shard, child)
 		switch {
 		case fault.Is(err, fault.NotFound):
 			return message, s.checkOwner(shard, parent)
@@ -116,6 +119,7 @@ func (s *Service) cancelDeadLetter(ctx context.Context, shard ident.ShardID, r *
 		return err
 	}
 	r.markCancelled(s.Now())
+	s.dropTexts(r)
 	r.dropFinishedValues()
 	err = s.On(shard).Put(ctx, catalog.KeptRuns, r.docName(), r, earlier,
 		catalog.KeptOpenRuns.Delete(r.ID, r.kept), ownerFence(r))

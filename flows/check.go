@@ -91,6 +91,10 @@ func (s *Service) check(ctx context.Context, f *Flow, v *Version) error {
 		return fault.New(fault.InvalidSQL,
 			"an ON RUN flow can't have a WHEN condition; put the condition in the WHERE clause "+
 				"of its steps")
+	case v.Signature != nil:
+		if err = v.checkTool(); err != nil {
+			return err
+		}
 	case v.Run:
 	case v.Action != "":
 		if !slices.Contains(actionNames(), v.Action) {
@@ -182,6 +186,8 @@ func (s *Service) checkStatement(names *nameResolver, text string, mustQuery boo
 	switch {
 	case err != nil:
 		return err
+	case names.version.Signature != nil && (len(all) != 1 || !isToolStatement(&all[0])):
+		return errToolStep
 	case len(all) == 0 && !mustQuery:
 		return nil
 	case len(all) != 1 || all[0].Kind.Info().Class == dialect.Transaction:

@@ -68,6 +68,10 @@ func (s *Service) define(c *statement.Call, n *ast.CreateFlow) (*Flow, error) {
 		Backoff: defaultBackoff, Timeout: defaultTimeout, Concurrency: defaultConcurrency,
 		Role: by.Role, Account: by.Reused,
 	}}
+	if !manages(c.ID) && f.involvesFlowTools() {
+		return nil, fault.New(fault.PermissionDenied, "only a dba's flow can have parameters, or "+
+			"offer a flow as a tool; use a procedure as the tool")
+	}
 	if f.Cron == "" && f.Action == "" && !f.Run {
 		if f.Table.Namespace, err = c.In(f.Table.Namespace); err != nil {
 			return nil, err

@@ -65,6 +65,7 @@ type Version struct {
 	OwnerConcurrency int            `json:"owner_concurrency,omitempty"` // 0 means 1
 	Final            string         `json:"final,omitempty"`             // HTTP statuses, as written
 	Rate             string         `json:"rate,omitempty"`              // of HTTP calls, as written
+	DropTexts        bool           `json:"drop_texts,omitempty"`        // keep_texts = false
 
 	// Role and Account are the role and the value of Reused that By's account had when the
 	// version was created. Release 0.2 did not record them.
@@ -192,6 +193,14 @@ func (v *Version) set(o *ast.FlowOptions) error {
 	if o.Overlap != nil {
 		v.Overlap = *o.Overlap
 	}
+	if o.KeepTexts != nil {
+		v.DropTexts = !*o.KeepTexts
+	}
+	loops := func(s ast.FlowStep) bool { return s.Loop != nil }
+	if v.DropTexts && slices.ContainsFunc(v.Steps, loops) {
+		return fault.New(fault.Unsupported, "keep_texts = false does not cover the rows of FOR EACH; "+
+			"move the loop to another flow")
+	}
 	v.Concurrency = max(v.Concurrency, 1)
 	return v.setCallOptions(o)
 }
@@ -211,6 +220,8 @@ func (v *Version) source() string {
 		return strings.TrimSpace("schedule "+v.Cron+" "+v.Zone) + describeOwners(v.Each)
 	case v.Action != "":
 		return "action " + v.Action
+	case v.Signature != nil:
+		return "tool call"
 	case v.Run:
 		return "run"
 	case v.Stream:

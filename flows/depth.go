@@ -28,11 +28,13 @@ func (t *stream) countCall(r *run) {
 	}
 }
 
-// countWait notes that a run waits until a time. Waiting for RUN FLOW does not count, or recursion
+// countWait notes that a run waits until a time. RUN FLOW and tools don't count, or recursion
 // would never end. An ordinary user's flow has to wait for a second, which bounds its rate.
 // REQUIRES: the lock of the run's stream is held.
 func (r *run) countWait(until time.Time) {
-	if r.step().Run == nil && (!r.of.Own || until.Sub(r.Since) >= time.Second) {
+	step := r.step()
+	if step.Run == nil && step.Generate == nil && r.Tool == nil &&
+		(!r.of.Own || until.Sub(r.Since) >= time.Second) {
 		r.Event.Depth = 0
 	}
 }

@@ -105,7 +105,7 @@ func (r run) hasBase64() (found bool) {
 // it ran as the user. Runs of dropped flows are included, since the flow may have been the user's.
 func (s *Service) belongsTo(r *run, e erasedUser) bool {
 	f := s.flow(r.Flow)
-	if f == nil || r.Event.Owner == e.id {
+	if f == nil || r.Event.Owner == e.id || r.Tool != nil && r.askerID() == e.id {
 		return true
 	}
 	v := f.version(r.Version)

@@ -98,6 +98,8 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 	case r.Approval.pending():
 		return waits + "for its user to approve a tool call, which expires at " +
 			shownTime(r.Approval.Expires), nil
+	case r.Child != "":
+		return waits + "for run '" + r.Child + "' of a tool to finish", nil
 	case step.Push != nil && r.Push != nil:
 		return fmt.Sprintf("%sto retry some devices at %s (attempts: %d of %d); last error: %s", waits,
 			shownTime(r.Next), r.Push.Attempts, r.of.Retries+1, r.Push.Problem), nil

@@ -188,7 +188,12 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 	}
 	prompt := modelapi.Prompt{Messages: g.History, NoToolCalls: g.ToolRounds >= g.Rounds}
 	for _, ref := range g.Tools {
-		tool, _, err := model.Tool(toolName(r.namespace(), ref))
+		var tool modelapi.Tool
+		if name := toolName(r.namespace(), ref); isFlowTool(g.FlowGenerate, ref) {
+			tool, err = t.describeFlowTool(name)
+		} else {
+			tool, _, err = model.Tool(name)
+		}
 		if err != nil {
 			return answer, err
 		}

@@ -42,6 +42,12 @@ func (s *Service) warnOfGenerate(ctx context.Context, f *Flow, step *ast.FlowSte
 	}
 	for _, ref := range g.Tools {
 		name := toolName(f.Namespace, ref)
+		if isFlowTool(g, ref) {
+			if _, err := s.toolFlow(name); err != nil {
+				return fails(err)
+			}
+			continue
+		}
 		if _, granted, err := model.Tool(name); err != nil {
 			return fails(err)
 		} else if !granted {

@@ -104,7 +104,7 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 		return "", "", err
 	}
 	if g.calling = true; isFlowTool(g.FlowGenerate, tool) {
-		return g.callFlow(ctx, tool, call, n, asker)
+		return g.callFlow(tool, call, n, asker)
 	}
 	return g.callProcedure(ctx, tool, call, n, asker, repeated)
 }
@@ -174,7 +174,7 @@ func toolResult(ctx context.Context, res *exec.Result) (string, error) {
 		}
 	}
 	if text = append(text, ']'); incomplete {
-		text = append(text, "\nThe call succeeded, but the rest of its result is too large to show."...)
+		text = append(text, resultIsCut...)
 	}
 	return string(text), nil
 }

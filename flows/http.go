@@ -64,7 +64,7 @@ func (t *stream) call(ctx context.Context, r *run, id session.Identity, step *as
 	switch {
 	case err != nil:
 		return nil, err
-	case !access.Manages(id.Role):
+	case r.Tool == nil && !access.Manages(id.Role):
 		return nil, errCalls
 	case step.HTTP.Stream != nil:
 		return t.callStream(ctx, r, id, step)
@@ -72,6 +72,9 @@ func (t *stream) call(ctx context.Context, r *run, id session.Identity, step *as
 	ctx, cancel := r.withTimeout(ctx)
 	defer cancel()
 	c, err := t.newCall(ctx, r, id, step)
+	if err == nil && r.Tool != nil {
+		err = t.admitToolRequest(ctx, r, id)
+	}
 	if err != nil {
 		return nil, err
 	}

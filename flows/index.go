@@ -81,7 +81,7 @@ func (f *Flow) indexKeys() []indexKey {
 		keys = append(keys, indexKey{bySource, src.table, src.owner})
 	}
 	for i := range f.Steps {
-		if child := f.childName(i); child != "" {
+		for _, child := range f.childNames(i) {
 			keys = append(keys, indexKey{kind: byChild, name: child})
 		}
 	}

@@ -84,9 +84,19 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 	r.discarded = gone
 	t.mu.Unlock()
 	doc := t.document(r)
+	if !gone && r.Tool != nil && r.State.ended() {
+		page, err := doc.toolPage()
+		if err != nil {
+			return nil, err
+		}
+		writes, doc.parentEnded = append(writes, page), true
+	}
+	if r.State.ended() {
+		t.dropTexts(doc)
+	}
 	if !gone && !r.State.final() {
 		w, err := catalog.KeptOpenRuns.Put(r.ID, doc, r.kept)
-		return []writeset.Write{w}, err
+		return append(writes, w), err
 	}
 	v := t.DB.View()
 	defer v.Release()
@@ -127,7 +137,11 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 		return err
 	}
 	t.unpaid.Add(int64(len(w.Payload) / bytesPerRequest))
-	seq, err := t.writeRuns(append(also, w), r)
+	writes := append(also, w)
+	if r.usedPage != nil {
+		writes = append(writes, *r.usedPage)
+	}
+	seq, err := t.writeRuns(writes, r)
 	if errors.Is(err, errRedo) {
 		return t.record(r, also...)
 	}
@@ -139,7 +153,7 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.kept, r.unsavedRead = seq, false
+	r.kept, r.unsavedRead, r.usedPage = seq, false, nil
 	return nil
 }
 

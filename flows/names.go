@@ -95,6 +95,10 @@ func (n *nameResolver) flowHas(of string, path []string) bool {
 	case eventRow:
 		_, always := new(event).columns()[name]
 		always = always && !isOriginColumn(name)
+		if tool := n.version.Signature; tool != nil {
+			return always || slices.ContainsFunc(tool.Params,
+				func(p ast.ProcedureParam) bool { return p.Name == name })
+		}
 		return always || n.version.Run || n.version.Cron != "" // RUN FLOW can pass any name
 	}
 	return n.inSource(name)

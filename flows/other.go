@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // Actions of runs that no change has begun.
@@ -25,6 +26,10 @@ const (
 
 // runnable refuses a flow that RUN FLOW can't begin: it needs a row.
 func (f *Flow) runnable() error {
+	if f.Signature != nil {
+		return fault.New(fault.InvalidParameter, "flow %s has parameters, so it runs only as a tool, "+
+			"for the user who asked; offer it with TOOLS (FLOW %[1]s)", f.FullName())
+	}
 	if f.Cron != "" || f.Run {
 		return nil
 	}
@@ -108,10 +113,12 @@ func (r *run) nameOf(n *ast.RunFlow) string {
 
 // childID returns the id of the run of f that a run's present step starts. It is made of the
 // run's own, so there is one such run however often the step is tried.
-func (r *run) childID(f *Flow) string {
+func (r *run) childID(f *Flow) string { return r.childIDFor(f.ID, r.stepKey()) }
+
+func (r *run) childIDFor(flow int, key string) string {
 	_, s, _, _ := parseRunID(r.ID)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s", r.originalID(), r.stepKey()))
-	return fmt.Sprintf("%d-%d-%d-%x", f.ID, s, r.Event.Seq, sum[:8])
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s", r.originalID(), key))
+	return fmt.Sprintf("%d-%d-%d-%x", flow, s, r.Event.Seq, sum[:8])
 }
 
 // startChild queues the run of f that a step waits for.
@@ -120,10 +127,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 	if err := t.checkRecipient(id.Caller, f); err != nil {
 		return err
 	}
-	child := f.run(r.childID(f), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
-		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted,
-		Undo: r.Event.Undo})
-	child.Parent, child.Erased = r.ID, r.Erased
+	child := t.newChild(r, f, r.childID(f))
 	if t.mayHaveModels() {
 		child.setPayer(id.PaidBy())
 	}
@@ -132,21 +136,34 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 			return err
 		}
 	}
-	if t.flow(f.ID) == nil { // the shard adopts runs of the flows that this node knows
-		if err := t.load(); err != nil {
-			return err
-		}
-	}
 	if r.kept == 0 && r.Event.Owner == "" { // see startedInAncestor
 		if err := t.record(r); err != nil {
 			return err
 		}
 	}
-	w, err := catalog.KeptOpenRuns.Put(child.ID, child, 0)
+	w, err := t.queueChild(child)
 	if err == nil {
 		_, err = t.write(w)
 	}
 	return err
+}
+
+func (t *stream) newChild(r *run, f *Flow, id string) *run {
+	child := f.run(id, event{Seq: r.Event.Seq, Owner: r.Event.Owner,
+		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted,
+		Undo: r.Event.Undo})
+	child.Parent, child.Erased = r.ID, r.Erased
+	return child
+}
+
+// queueChild returns the write that starts a child.
+func (t *stream) queueChild(child *run) (writeset.Write, error) {
+	if t.flow(child.Flow) == nil { // the shard adopts runs of the flows that this node knows
+		if err := t.load(); err != nil {
+			return writeset.Write{}, err
+		}
+	}
+	return catalog.KeptOpenRuns.Put(child.ID, child, 0)
 }
 
 // outcome returns what the last step has come to.

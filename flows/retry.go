@@ -66,6 +66,8 @@ func (s *Service) requeue(r *run, f *Flow, current bool) (refused error) {
 	case r.Event.Action == gapAction:
 		return errors.New("it stands for changes that are no longer in the history; write the rows " +
 			"again to trigger the flow, then cancel it")
+	case r.Tool != nil:
+		return errors.New("it is a tool's call, and the model has been told that it failed; cancel it")
 	case current && r.Version != f.Number:
 		if err := r.moveTo(&f.Version, s.sourceOf(&f.Version)); err != nil {
 			return err

@@ -76,7 +76,8 @@ func unreadableSource(v *Version) string {
 func (v *Version) requiredRole() ident.Role {
 	calls := func(s ast.FlowStep) bool { return s.HTTP != nil }
 	switch {
-	case v.Cron != "" || v.Action != "" || v.As != "" || slices.ContainsFunc(v.Steps, calls):
+	case v.Cron != "" || v.Action != "" || v.As != "" || slices.ContainsFunc(v.Steps, calls),
+		v.involvesFlowTools():
 		return ident.RoleDBA
 	case v.NeedsRole:
 		return v.Role

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // State is the status of a run.
@@ -80,6 +81,12 @@ type run struct {
 
 	Push *pushProgress `json:"push,omitempty"` // of the next step, if that is a PUSH
 
+	Tool  *toolCall `json:"tool,omitempty"`  // set if a model has started the run
+	Child string    `json:"child,omitempty"` // the tool's run that a GENERATE step waits for
+
+	usedPage *writeset.Write // deletes the outcome of Child when the run is next recorded
+	failure  error           // that has ended the run in this process
+
 	place     place // that its worker holds
 	throttled bool  // it waits for the flow's rate limit
 	callPaid  bool  // its next call of a model is charged already, since the last got no answer
@@ -106,7 +113,7 @@ type run struct {
 
 // fail ends a run until somebody retries it.
 func (r *run) fail(now time.Time, why error) {
-	r.State, r.Ended, r.Next = Failed, now.UTC(), time.Time{}
+	r.State, r.Ended, r.Next, r.failure = Failed, now.UTC(), time.Time{}, why
 	r.Error, r.ErrorMarks = detail.Excerpt(why, maxErrorBytes)
 }
 

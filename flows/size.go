@@ -65,7 +65,7 @@ func errTooLarge(bytes int) error {
 // for any of the column's names anywhere in the text, so it may keep too much but never too little.
 func (r *run) dropUnusedColumns(source *ddl.Table) {
 	unused := func(column string, c cell) bool {
-		return c.Text != nil && len(*c.Text) > largeValue &&
+		return c.Text != nil && (len(*c.Text) > largeValue || r.of.DropTexts && c.isText()) &&
 			!slices.ContainsFunc(r.of.Steps, func(s ast.FlowStep) bool {
 				text := strings.ToLower(strings.Join(queriesOf(&s), " "))
 				return s.Program || slices.ContainsFunc(columnHistory(source, column),
@@ -119,7 +119,7 @@ func (r *run) dropFinishedValues() {
 	r.removeTexts()
 	outcome := r.outcome()
 	r.mapValues(func(c cell) cell { return c.excerpt(mostShownOutput) })
-	if r.Parent != "" && len(r.Steps) > 0 {
+	if r.Parent != "" && r.Tool == nil && len(r.Steps) > 0 {
 		r.Outputs[r.Steps[len(r.Steps)-1].Name] = outcome
 	}
 }

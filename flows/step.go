@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -239,7 +240,7 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
 	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
 	r.Error, r.ErrorMarks = "", ""
-	r.Passed, r.Until, r.Push = false, time.Time{}, nil
+	r.Passed, r.Until, r.Push, r.Child = false, time.Time{}, nil, ""
 	return nil
 }
 
@@ -265,7 +266,8 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 	case step.Push != nil:
 		return t.push(ctx, r, id, step.Push)
 	case step.Generate != nil:
-		return t.generate(ctx, r, id, step.Generate)
+		out, err := t.generate(ctx, r, id, step.Generate)
+		return out, t.cancelAbandonedTool(ctx, r, err)
 	case step.Until != "":
 		return t.waitForRow(ctx, r, id, step)
 	case step.UntilTime != "":
@@ -274,6 +276,8 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 		return t.beginLoop(ctx, r, id, step.Loop.Query)
 	case r.Restored != nil && r.lostInRestore(r.stepKey()):
 		return lostResult(step.SQL), nil
+	case r.atToolResult():
+		return t.selectToolResult(ctx, r, id, step.SQL)
 	case r.of.As == "" && altersGroup(step.SQL):
 		id.As = "" // the row's owner may not be a member yet
 	}
@@ -350,7 +354,7 @@ func (t *stream) sql(ctx context.Context, r *run, id session.Identity, text stri
 	return first, err
 }
 
-// execute runs a statement of a step. sink gets a result that has rows.
+// execute runs a statement of a step. sink gets a result that has rows, or that is a tool's.
 func (t *stream) execute(ctx context.Context, r *run, id session.Identity, step, sql string,
 	params []value.Value, sink exec.Sink,
 ) error {
@@ -358,9 +362,9 @@ func (t *stream) execute(ctx context.Context, r *run, id session.Identity, step,
 		return sink(res)
 	}
 	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
-		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1}
+		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1, Label: r.label()}
 	return t.Run(ctx, id, req, func(res *exec.Result) error {
-		if t.unpaid.Add(res.Affected / rowsPerRequest); res.Rows == nil {
+		if t.unpaid.Add(res.Affected / rowsPerRequest); res.Rows == nil && !r.atToolResult() {
 			return nil
 		}
 		return sink(res)
@@ -375,6 +379,10 @@ func (r *run) namespace() ident.NamespaceID {
 // identity returns who runs the steps: whoever made the flow, with the rights that they have now,
 // for the owner of the row or for AS USER. The steps of a group's row stay in that group.
 func (s *Service) identity(r *run) (id session.Identity, err error) {
+	if r.Tool != nil {
+		id, refused, err := s.asker(r)
+		return id, cmp.Or(err, refused)
+	}
 	by, err := s.authorize(r)
 	if err != nil {
 		return id, err

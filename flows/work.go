@@ -24,6 +24,9 @@ func (r *run) laneName() string {
 	if r.of.Overlap == ast.OverlapAllow {
 		return r.ID
 	}
+	if r.Tool != nil { // or all who ask in a SHARED table would wait for each other
+		return string(r.askerID())
+	}
 	return string(r.Event.Owner)
 }
 
@@ -219,6 +222,10 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 	case errors.As(err, &wait):
 		r.State, r.Next, r.Attempts, r.Error, r.ErrorMarks = Waiting, wait.until.UTC(), 0, "", ""
 		r.countWait(wait.until)
+		return 0
+	case r.isToolRefusal(err):
+		r.fail(t.Now(), err)
+		r.markCancelled(t.Now())
 		return 0
 	}
 	r.unchanged = false

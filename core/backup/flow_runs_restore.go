@@ -45,6 +45,7 @@ type runHeader struct {
 	State   string
 	Parent  string
 	After   string
+	Tool    *struct{}
 	Event   struct {
 		Seq     clock.Seq
 		Owner   ident.UserID
@@ -190,6 +191,7 @@ func (s *runSet) readOpen() error {
 		}
 		switch {
 		case s.byOldID[r.Flow] == nil:
+		case r.Tool != nil: // the call may have been made since; its parent reports that to the model
 		case strings.Contains(r.ID, pageInfix):
 			s.pages = append(s.pages, r)
 		case s.admit(r):
@@ -268,7 +270,7 @@ func (s *runSet) addProgress(name string, rec row.Record) error {
 		child := &storedRun{rec: rec}
 		err := catalog.KeptRuns.Decode(rec, &child.runHeader)
 		last := s.children[child.Parent]
-		if unfinished(child.Parent) && (last == nil || last.rec.Seq < rec.Seq) {
+		if child.Tool == nil && unfinished(child.Parent) && (last == nil || last.rec.Seq < rec.Seq) {
 			s.children[child.Parent] = child
 		}
 		return err

@@ -82,6 +82,9 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 
 // checkRelease refuses a flow of which a version needs CLUSTER UPGRADE first.
 func (f *flowSet) checkRelease(ctx context.Context, flow jsonObject) error {
+	if flow["drop_texts"] != nil {
+		return upgrade.Release05.Require(ctx, f.Tables, "keep_texts")
+	}
 	for _, version := range append(flow.objects("past"), flow) {
 		var source ast.FlowSource
 		var steps []ast.FlowStep

@@ -142,6 +142,7 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List, PushStore: e.push, Models: e.models,
 		Wiring: wiring.Flows{
 			Pauses:         e.flowPauses,
+			NoteLabel:      e.exec.Commits.NoteIrreversible,
 			AskAllFlows:    e.askAllFlows,
 			ObserveCommits: func(p publisher) { e.observer.Store(&p) },
 		},

@@ -22,7 +22,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -183,17 +182,9 @@ func (c *invocation) bindArgs(args []argument) error {
 	}
 	c.params = make(map[string]value.Value, len(params))
 	for i, param := range params {
-		v, err := (&result.Env{JSONParams: args[i].fromJSON}).ParamFor(param.Type.Kind, args[i].Value)
-		if err == nil {
-			v, err = (&ddl.Column{Name: param.Name, Type: param.Type}).Assign(v)
-		}
+		v, err := c.procedure.ConvertArgument(i, args[i].Value, args[i].fromJSON)
 		if err != nil {
-			e := fault.From(err)
-			message := strings.Replace(e.Message, "column "+param.Name, "parameter "+param.Name, 1)
-			if message == e.Message {
-				message = "parameter " + param.Name + ": " + message
-			}
-			return fault.New(e.Code, "argument %d: %s", i+1, message)
+			return err
 		}
 		if args[i].IsID() && v.Kind() == value.Text {
 			v = value.NewID(v.Str())

@@ -306,12 +306,17 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 			o.Final = &value
 		case "rate":
 			o.Rate = &value
+		case "keep_texts":
+			o.KeepTexts = new(strings.EqualFold(value, "true"))
+			if !*o.KeepTexts && !strings.EqualFold(value, "false") {
+				err = fault.New(fault.InvalidParameter, "option keep_texts must be true or false")
+			}
 		case "schedule":
 			cron = &value
 		default:
 			err = fault.New(fault.InvalidSQL, "unknown flow option %s; the options are retries, "+
 				"backoff, timeout, concurrency, owner_concurrency, start, missed, overlap, "+
-				"final, rate, schedule and secret_...",
+				"final, rate, keep_texts, schedule and secret_...",
 				fault.Excerpt(g.name, maxExcerpt))
 		}
 		if err != nil {

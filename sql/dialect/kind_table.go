@@ -312,7 +312,8 @@ var kinds = [kindEnd]KindInfo{
 			"RUN FLOW g [WITH (name = value, ...)]; ...) [WITH (retries = n, " +
 			"backoff = 's', timeout = 's', concurrency = n, owner_concurrency = n, " +
 			"start = 'now' | 'earliest' | seq, missed = 'skip' | 'run', " +
-			"overlap = 'skip' | 'queue' | 'allow', final = '400-499', rate = '10/s')]",
+			"overlap = 'skip' | 'queue' | 'allow', final = '400-499', rate = '10/s', " +
+			"keep_texts = false)]",
 		Example: "CREATE FLOW chat.welcome ON INSERT OF chat.messages WHEN NEW.content = 'hello' " +
 			"DO (INSERT INTO chat.messages (sender, content) VALUES ('bot', 'Welcome!'))"},
 	AlterFlow: {Area: areaFlow, Text: "ALTER FLOW", Class: Schema, Who: whoFlows,

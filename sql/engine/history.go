@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/sql/internal/dml"
@@ -113,6 +114,10 @@ func (x *execution) undoWarnings(conflicts []*history.Reversal, beyondRows []str
 			"such as that of %s with %s, may no longer agree with the rows that were changed together "+
 			"with them, as in a transfer; check the conflicts, or undo the label in this result",
 			r.TableName(&x.Frame), fault.Excerpt(r.Table.KeyText(r.PK), maxKeyText)))
+	}
+	if i := slices.Index(beyondRows, labels.OutsideCall); i >= 0 {
+		warnings = append(warnings, "a tool has sent a request, and "+labels.OutsideCallStays)
+		beyondRows = slices.Delete(beyondRows, i, i+1)
 	}
 	if len(beyondRows) > 0 {
 		warnings = append(warnings, "the label also ran "+strings.Join(beyondRows, ", ")+

@@ -16,7 +16,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // Services has a field for each subject.
@@ -51,6 +53,8 @@ type Flows struct {
 	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
 	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
 	AskAllFlows func(ctx context.Context, args json.RawMessage) error
+	// NoteLabel commits a note about a label, unless that is empty.
+	NoteLabel func(context.Context, *row.Origin, labels.Note) error
 	// Pauses must be waited for before progress is stored. Host.Run does so itself.
 	Pauses *flowpause.Pauses
 }

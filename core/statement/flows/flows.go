@@ -84,7 +84,14 @@ func Statements(of func() Flows, own *System) statement.Table {
 // checkRelease refuses a statement that needs CLUSTER UPGRADE first.
 func (s *System) checkRelease(ctx context.Context, st *dialect.Statement) error {
 	switch n := st.Node.(type) {
+	case *ast.AlterFlow:
+		if n.Set.KeepTexts != nil {
+			return upgrade.Release05.Require(ctx, s.Tables, "keep_texts")
+		}
 	case *ast.CreateFlow:
+		if n.KeepTexts != nil {
+			return upgrade.Release05.Require(ctx, s.Tables, "keep_texts")
+		}
 		return upgrade.CheckFlow(ctx, s.Tables, &n.FlowSource, n.Steps)
 	case *ast.DecideToolCall:
 		return upgrade.Release05.Require(ctx, s.Tables, st.Kind.String())

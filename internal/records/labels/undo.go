@@ -18,3 +18,9 @@ func (r *UndoReport) Add(more UndoReport) {
 	r.Rows, r.Bytes, r.Memory = r.Rows+more.Rows, r.Bytes+more.Bytes, r.Memory+more.Memory
 	r.MemoryLimit = max(r.MemoryLimit, more.MemoryLimit)
 }
+
+// OutsideCall is the Note.Statement of an HTTP request that a tool has sent.
+const OutsideCall = "HTTP"
+
+// OutsideCallStays ends the message of an undo whose label has an OutsideCall.
+const OutsideCallStays = "an undo cannot take back a call to an outside service"

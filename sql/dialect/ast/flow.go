@@ -171,6 +171,8 @@ type FlowOptions struct {
 	Final *string
 	// Rate limits the flow's HTTP calls, as written: '10/s'.
 	Rate *string
+	// KeepTexts is false if ended runs keep no texts.
+	KeepTexts *bool
 }
 
 // Overlap determines what a scheduled flow does if its previous run has not finished.

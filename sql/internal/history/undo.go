@@ -136,6 +136,9 @@ func checkNote(f *expr.Frame, label string, n *storedNote) error {
 
 // nothingToUndo returns the error for a label with which the caller has changed no rows.
 func nothingToUndo(f *expr.Frame, label string, beyondRows []string) error {
+	if slices.Contains(beyondRows, labels.OutsideCall) {
+		return refusal(fault.NotFound, label, "it changed no rows, and "+labels.OutsideCallStays)
+	}
 	if len(beyondRows) > 0 {
 		return refusal(fault.NotFound, label, "it changed no rows, and an undo does not reverse %s; "+
 			"revert that with ordinary statements", strings.Join(beyondRows, ", "))

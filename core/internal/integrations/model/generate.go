@@ -92,15 +92,23 @@ func (h *Handle) Tool(name string) (tool modelapi.Tool, granted bool, err error)
 	if err != nil {
 		return tool, false, err
 	}
+	tool, err = h.service.DescribeTool(d.Name, p.Comment, p.Params)
+	return tool, len(d.Grants) > 0, err
+}
+
+// DescribeTool describes a procedure or flow to a model.
+func (*Service) DescribeTool(name, comment string, params []ast.ProcedureParam) (
+	tool modelapi.Tool, err error,
+) {
 	properties, required := make(map[string]any), []string{}
-	for i := range p.Params {
-		properties[p.Params[i].Name] = schemaOf(&p.Params[i])
-		required = append(required, p.Params[i].Name)
+	for i := range params {
+		properties[params[i].Name] = schemaOf(&params[i])
+		required = append(required, params[i].Name)
 	}
-	tool = modelapi.Tool{Name: d.Name, Description: p.Comment}
+	tool = modelapi.Tool{Name: name, Description: comment}
 	tool.Parameters, err = json.Marshal(
 		map[string]any{"type": "object", "properties": properties, "required": required})
-	return tool, len(d.Grants) > 0, err
+	return tool, err
 }
 
 // schemaOf returns the JSON schema of the arguments that CALL ... USING accepts for a parameter.

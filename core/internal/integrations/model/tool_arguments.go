@@ -1,38 +1,66 @@
 package model
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 // CheckToolArguments returns a refusal for the model if an argument of a procedure may have lost
 // digits, and so could select the wrong row. It leaves all other mistakes to the CALL.
 func (s *Service) CheckToolArguments(name, arguments string) (refusal string, err error) {
 	var d procedure.Definition
-	var members map[string]json.RawMessage
 	seq, err := s.deps.Tables.Get(catalog.KeptProcedures, name, &d)
-	if seq == 0 || err != nil || json.Unmarshal([]byte(arguments), &members) != nil {
+	if seq == 0 || err != nil {
 		return "", err
 	}
 	p, err := d.Compile()
 	if err != nil {
 		return "", err
 	}
-	for _, param := range p.Params {
+	return refuseInexact(p.Params, arguments), nil
+}
+
+// ToolArguments converts a model's arguments as CALL ... USING does, or returns a refusal for it.
+func (*Service) ToolArguments(params []ast.ProcedureParam, arguments string) (
+	args []value.Value, refusal string,
+) {
+	if refusal := refuseInexact(params, arguments); refusal != "" {
+		return nil, refusal
+	}
+	p := procedure.Program{Params: params}
+	args, err := p.NamedArguments(value.NewText(cmp.Or(strings.TrimSpace(arguments), "{}")))
+	for i := 0; i < len(args) && err == nil; i++ {
+		args[i], err = p.ConvertArgument(i, args[i], true)
+	}
+	if err != nil {
+		return nil, fault.From(err).Message
+	}
+	return args, ""
+}
+
+func refuseInexact(params []ast.ProcedureParam, arguments string) string {
+	var members map[string]json.RawMessage
+	if json.Unmarshal([]byte(arguments), &members) != nil {
+		return ""
+	}
+	for _, param := range params {
 		for member, raw := range members {
 			if strings.ToLower(member) == param.Name && isInexact(param.Type.Kind, raw) {
 				return fmt.Sprintf("not called: argument %s (%s) has a number that may be rounded; send "+
-					"it as a string, with exactly its original digits", param.Name, param.TypeText), nil
+					"it as a string, with exactly its original digits", param.Name, param.TypeText)
 			}
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // isInexact reports whether an argument may have been rounded, or would be by the CALL.

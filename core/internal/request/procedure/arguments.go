@@ -10,7 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 // NamedArguments returns the members of a JSON object in the order of the parameters. Strings are
@@ -52,6 +54,24 @@ func (p *Program) NamedArguments(object value.Value) ([]value.Value, error) {
 			"for each parameter (%s)", p.Params[i].Name, p.Signature())
 	}
 	return args, nil
+}
+
+// ConvertArgument converts a value to the type of parameter i. In JSON, BYTES are base64.
+func (p *Program) ConvertArgument(i int, v value.Value, fromJSON bool) (value.Value, error) {
+	param := &p.Params[i]
+	v, err := (&result.Env{JSONParams: fromJSON}).ParamFor(param.Type.Kind, v)
+	if err == nil {
+		v, err = (&ddl.Column{Name: param.Name, Type: param.Type}).Assign(v)
+	}
+	if err == nil {
+		return v, nil
+	}
+	e := fault.From(err)
+	message := strings.Replace(e.Message, "column "+param.Name, "parameter "+param.Name, 1)
+	if message == e.Message {
+		message = "parameter " + param.Name + ": " + message
+	}
+	return v, fault.New(e.Code, "argument %d: %s", i+1, message)
 }
 
 // argumentOf converts a member of a JSON object. It is stricter than an assignment in SQL, which

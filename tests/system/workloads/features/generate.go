@@ -27,7 +27,7 @@ func generate(root *actor) script {
 		"INTO asks.answer WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
 		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', " +
 		"owner_concurrency = 8)")
-	decided := approvals(root)
+	decided, lookedUp := approvals(root), flowTools(root, origin)
 	const maxAsks = 100 // stays within limits.user.model_calls
 	return script{
 		before: decided.before,
@@ -35,10 +35,12 @@ func generate(root *actor) script {
 			if root.steps <= maxAsks {
 				ana.exec("INSERT INTO @.asks (id) VALUES (%d)", root.steps)
 				decided.during()
+				lookedUp.during()
 			}
 		},
 		after: func() {
 			decided.after()
+			lookedUp.after()
 			asks := min(root.steps, maxAsks)
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
