@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
@@ -105,7 +104,7 @@ func (t *stream) awaitTurn(ctx context.Context, r *run) (waited bool, err error)
 	}
 	if early > 0 {
 		t.setState(r, Retrying, false)
-		if err := retry.Sleep(ctx, early); err != nil {
+		if err := t.sleepUnlessStopped(ctx, r, early); err != nil {
 			return true, err
 		}
 	}

@@ -241,6 +241,7 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
 	r.Error, r.ErrorMarks = "", ""
 	r.Passed, r.Until, r.Push, r.Child = false, time.Time{}, nil, ""
+	r.NotBefore = time.Time{} // a stopped step ends before it
 	return nil
 }
 

@@ -119,7 +119,7 @@ func (t *stream) finish(r *run) bool {
 		}
 		t.countersOf(r).retries.Add(1)
 		if err := t.record(r); err == nil {
-			_ = retry.Sleep(r.ctx, again) // the next round checks the context
+			_ = t.sleepUnlessStopped(r.ctx, r, again) // the next round checks the context
 		} else if t.ctx.Err() == nil && t.judge(r, err) == 0 {
 			return true
 		}

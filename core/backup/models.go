@@ -39,8 +39,8 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 			}
 			continue
 		}
-		if d.DailyTokens > 0 {
-			if err := upgrade.Release05.Require(ctx, r.Tables, "the backup's daily_tokens"); err != nil {
+		if d.NeedsRelease05() {
+			if err := upgrade.Release05.Require(ctx, r.Tables, "the backup's model "+d.Name); err != nil {
 				return err
 			}
 		}

@@ -23,6 +23,12 @@ const (
 	ModelCallLimit Reason = "model_calls"   // the user has no model calls left
 	Syntax         Reason = "syntax"        // the grammar rejects the statement
 	PipesOnText    Reason = "pipes_on_text" // a || seems meant to join text
+
+	// A model's provider has refused a request. Flows read these as the error_reason of GENERATE.
+	ModelContextFull   Reason = "model_context_full"
+	ModelContentFilter Reason = "model_content_filter"
+	ModelBalance       Reason = "model_balance"
+	ModelFile          Reason = "model_file"
 )
 
 // messagesOf04 identifies the errors of release 0.4, which sends no details and drops those of the

@@ -14,7 +14,8 @@ const (
 )
 
 var modelOptionNames = []string{
-	"api", "url", "name", "secret", "dimensions", "max_tokens", "daily_tokens", "options",
+	"api", "url", "name", "secret", "dimensions", "max_tokens", "daily_tokens", "options", "headers",
+	"query",
 }
 
 // The rows of the table of kinds that are about models.
@@ -22,7 +23,7 @@ var (
 	createModelInfo = KindInfo{Area: areaModel, Text: "CREATE MODEL", Class: Schema, Who: whoDBA,
 		Form: "CREATE [OR REPLACE] MODEL [IF NOT EXISTS] m WITH (api = 'api', url = 'url', " +
 			"name = 'name' [, secret = 'key'] [, dimensions = n] [, max_tokens = n] " +
-			"[, daily_tokens = n] [, options = 'json'])",
+			"[, daily_tokens = n] [, options = 'json'] [, headers = 'json'] [, query = 'a=b'])",
 		Example: "CREATE MODEL mini WITH (api = 'openai', url = 'https://api.openai.com/v1', " +
 			"name = 'text-embedding-3-small', secret = 'sk-example', dimensions = 384)",
 		Note: "See [models](../data/models.md)."}

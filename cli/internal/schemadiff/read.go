@@ -132,7 +132,7 @@ func readNamespace(o *object, row client.Row) (err error) {
 
 func readModel(o *object, row client.Row) (err error) {
 	for i, name := range []string{1: "api", "url", "name", 5: "dimensions", "max_tokens", "options",
-		"grants", 11: "daily_tokens"} {
+		"grants", 11: "daily_tokens", 13: "headers", "query"} {
 		switch {
 		case name == "" || row.IsNull(name):
 		case name == "grants":

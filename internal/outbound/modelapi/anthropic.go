@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -20,12 +21,13 @@ var (
 )
 
 func anthropicRequest(m Model, c *conversation) (string, object) {
-	list := alternation{partsMember: "content", textPart: anthropicText}
+	list := alternation{partsMember: "content", textPart: textPart}
 	for _, t := range c.turns {
 		if list.add(string(t.Role), t.state...); t.state == nil {
-			if t.Text != "" {
-				list.add(string(t.Role), anthropicText(t.Text))
+			for _, thought := range t.thoughts {
+				list.add("assistant", anthropicThinking(thought))
 			}
+			list.add(string(t.Role), t.content(anthropicFile, textPart)...)
 			for _, call := range t.ToolCalls {
 				list.add("assistant", anthropicCall(call))
 			}
@@ -52,6 +54,10 @@ func anthropicRequest(m Model, c *conversation) (string, object) {
 	}
 	if tools != nil {
 		body["tools"] = tools
+	} else if slices.ContainsFunc(c.turns, func(t turn) bool { return t.results != nil }) {
+		// Some hosts of this API refuse earlier calls in a request without tools.
+		body["tools"] = []object{{"name": "none", "input_schema": object{"type": "object"}}}
+		forbidAnthropicCalls(body)
 	}
 	return "/messages", body
 }
@@ -60,7 +66,20 @@ func forbidAnthropicCalls(body object) { body["tool_choice"] = object{"type": "n
 
 func anthropicID(id string) string { return notInAnthropicID.ReplaceAllString(id, "_") }
 
-func anthropicText(text string) any { return object{"type": "text", "text": text} }
+func anthropicFile(f File) any {
+	source := object{"type": "base64", "media_type": f.MediaType, "data": f.Data}
+	if f.MediaType == pdfType {
+		return object{"type": "document", "source": source}
+	}
+	return object{"type": "image", "source": source}
+}
+
+func anthropicThinking(t ownThought) any {
+	if t.Anthropic.Redacted != "" {
+		return object{"type": "redacted_thinking", "data": t.Anthropic.Redacted}
+	}
+	return object{"type": "thinking", "thinking": t.text, "signature": t.Anthropic.Signature}
+}
 
 func anthropicCall(c ToolCall) any {
 	return object{"type": "tool_use", "id": anthropicID(c.ID), "name": c.Name,
@@ -73,7 +92,7 @@ func anthropicState(d *decoder, m Message) (blocks []any) {
 		switch text := b.text.String(); b.kind {
 		case "text":
 			if strings.TrimSpace(text) != "" { // the API sends empty blocks, but refuses them
-				blocks = append(blocks, anthropicText(text))
+				blocks = append(blocks, textPart(text))
 			}
 		case "thinking":
 			blocks = append(blocks, object{"type": b.kind, "thinking": text, "signature": b.signature})
@@ -94,6 +113,7 @@ type anthropicProgress struct {
 type anthropicBlock struct {
 	start           json.RawMessage
 	kind, signature string
+	redacted        string
 	text            strings.Builder
 	call            *partialCall
 	hasDeltas       bool
@@ -117,6 +137,7 @@ type anthropicContent struct {
 	PartialJSON json.RawMessage `json:"partial_json"`
 	Thinking    string          `json:"thinking"`
 	Signature   string          `json:"signature"`
+	Data        string          `json:"data"`
 	StopReason  string          `json:"stop_reason"`
 }
 
@@ -159,7 +180,7 @@ func (d *decoder) decodeAnthropic(e event) {
 func (d *decoder) startBlock(start json.RawMessage) {
 	var content anthropicContent
 	d.parse(string(start), &content)
-	b := &anthropicBlock{start: start, kind: content.Type}
+	b := &anthropicBlock{start: start, kind: content.Type, redacted: content.Data}
 	if d.reserve(itemOverhead + len(start)) {
 		d.anthropic.blocks = append(d.anthropic.blocks, b)
 	}

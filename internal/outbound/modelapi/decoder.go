@@ -28,7 +28,7 @@ var finishReasons = map[string]FinishReason{
 
 	"length": FinishLength, "max_tokens": FinishLength, "max_output_tokens": FinishLength,
 	"model_context_window_exceeded": FinishLength, "MAX_TOKENS": FinishLength,
-	"CONTINUATION": FinishLength,
+	"CONTINUATION": FinishLength, "model_length": FinishLength,
 
 	"tool_calls": FinishToolCalls, "tool_use": FinishToolCalls,
 
@@ -66,6 +66,7 @@ type decoder struct {
 	think           thinkBlock
 	calls           []*partialCall
 	items           []json.RawMessage // see State
+	encrypted       []string          // the reasoning in those items
 
 	openAI    openAIProgress
 	anthropic anthropicProgress
@@ -77,6 +78,7 @@ type partialCall struct {
 	arguments strings.Builder
 	pieces    stringJoiner
 	extra     json.RawMessage
+	metadata  metadata
 }
 
 func (d *decoder) decode(e event) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
+	"time"
 	"unicode/utf8"
 )
 
@@ -151,6 +153,30 @@ func TestDecoder_thinkBlock(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestDecoder_keepAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		go func() {
+			for _, reason := range []string{"", "stop"} {
+				for range 15 {
+					time.Sleep(59 * time.Second)
+					fmt.Fprint(w, ": waiting\n\n")
+				}
+				fmt.Fprint(w, events(choice("", reason)))
+			}
+			w.Close()
+		}()
+		counts := make(map[bool]int)
+		_, err := Model{API: OpenAI}.readAnswer(t.Context(), r, func(d Delta) error {
+			counts[d.KeepAlive]++
+			return nil
+		})
+		if err != nil || counts[true] != 20 || counts[false] != 2 {
+			t.Errorf("got %v and %v, want 10 comments before each of 2 events", counts, err)
+		}
+	})
 }
 
 // FuzzDecoder checks that the result is consistent, and does not depend on how the input is split.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -31,6 +32,8 @@ type Error struct {
 	RetryAfter time.Duration
 	// BadInput is set if the request's content was refused, so that other texts may succeed.
 	BadInput bool
+	// Kind is the cause, if it is a known one.
+	Kind Kind
 	// Err is the error of the connection or the context, if that was the cause.
 	Err error
 }
@@ -52,7 +55,7 @@ func (m Model) redact(e *Error) *Error {
 		if len(m.Secret) >= minMaskedSecret {
 			quoted, _ := marshal(m.Secret) // a string always has an encoding
 			escaped := string(quoted[1 : len(quoted)-1])
-			*text = strings.NewReplacer(m.Secret, "***", escaped, "***",
+			*text = strings.NewReplacer(m.Secret, "***", escaped, "***", url.QueryEscape(m.Secret), "***",
 				strings.ReplaceAll(escaped, "/", `\/`), "***").Replace(*text)
 		}
 		*text = fmt.Sprintf("%.*s", maxMessageRunes, strings.ToValidUTF8(*text, "?"))
@@ -67,6 +70,11 @@ type errorDetail struct {
 	Code    any             `json:"code"`   // a name, or an HTTP status
 	Status  string          `json:"status"` // Gemini's name for the error
 	Details json.RawMessage `json:"details"`
+	// Metadata is OpenRouter's, with the response of the provider that it has called.
+	Metadata struct {
+		Raw  string `json:"raw"`
+		Type string `json:"error_type"`
+	} `json:"metadata"`
 }
 
 // parseErrorDetail finds the description in a response or an event. Without one, the message is
@@ -87,6 +95,9 @@ func parseErrorDetail(data []byte) (d errorDetail) {
 		_ = json.Unmarshal(outer.Error, &d)
 	}
 	d.Message = cmp.Or(d.Message, strings.TrimSpace(string(data)))
+	if d.Type = cmp.Or(d.Type, d.Metadata.Type); d.Metadata.Raw != "" {
+		d.Message += ": " + d.Metadata.Raw
+	}
 	return d
 }
 
@@ -96,7 +107,10 @@ func responseError(res *http.Response, body []byte) *Error {
 	e.Status, e.Message = res.StatusCode, cmp.Or(e.Message, http.StatusText(res.StatusCode))
 	e.RetryAfter = cmp.Or(retry.After(res.Header, time.Now()), e.RetryAfter)
 	if advice := res.Header.Get("X-Should-Retry"); advice == "true" || advice == "false" {
-		e.Retryable = advice == "true"
+		e.Retryable = advice == "true" && e.Kind == ""
+	}
+	if res.StatusCode == http.StatusPaymentRequired && e.RetryAfter > 0 {
+		e.Kind, e.Retryable = "", true // OpenRouter has reserved the balance for running requests
 	}
 	if res.StatusCode/100 == 3 {
 		e.Message = "redirects are not followed; set the model's url to the final address"
@@ -116,13 +130,13 @@ func (d errorDetail) classify(status int) *Error {
 	e.Code = cmp.Or(anthropic.Code, e.Code)
 	switch status {
 	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
-		e.Retryable = e.Code != "insufficient_quota" && d.Type != "insufficient_quota" &&
-			!strings.HasSuffix(e.Code, "spend_limit_reached")
+		e.Retryable = true
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		e.BadInput = d.Status != "FAILED_PRECONDITION" // Gemini's error for a region or for billing
 	default:
 		e.Retryable = status >= 500
 	}
+	e.setKind(e.kind(status, d.Type))
 	var details []struct { // Gemini's RetryInfo, ErrorInfo and QuotaFailure
 		RetryDelay string `json:"retryDelay"`
 		Reason     string `json:"reason"`
@@ -136,24 +150,25 @@ func (d errorDetail) classify(status int) *Error {
 		e.RetryAfter = max(e.RetryAfter, retry.ParseAfter(seconds, time.Second))
 		e.BadInput = e.BadInput && !strings.HasPrefix(detail.Reason, "API_KEY_")
 		for _, v := range detail.Violations {
-			e.Retryable = e.Retryable && !strings.Contains(v.QuotaID, "PerDay")
+			if strings.Contains(v.QuotaID, "PerDay") {
+				e.setKind(NoBalance)
+			}
 		}
 	}
 	return e
 }
 
-// statusOfCode has the HTTP status of the errors that a retry doesn't help with.
+// statusOfCode has the HTTP status that an error in a stream stands for.
 var statusOfCode = map[string]int{
 	"invalid_request_error":   http.StatusBadRequest,
 	"invalid_prompt":          http.StatusBadRequest,
-	"bio_policy":              http.StatusBadRequest,
+	"invalid_image":           http.StatusBadRequest,
 	"data_residency_mismatch": http.StatusForbidden,
-	"context_length_exceeded": http.StatusBadRequest,
 	"authentication_error":    http.StatusUnauthorized,
-	"billing_error":           http.StatusPaymentRequired,
-	"insufficient_quota":      http.StatusPaymentRequired,
 	"permission_error":        http.StatusForbidden,
 	"not_found_error":         http.StatusNotFound,
+	"rate_limit_error":        http.StatusTooManyRequests,
+	"rate_limit_exceeded":     http.StatusTooManyRequests,
 	"request_too_large":       http.StatusRequestEntityTooLarge,
 }
 

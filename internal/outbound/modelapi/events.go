@@ -34,6 +34,7 @@ type eventReader struct {
 	bareLines bool
 	// otherText is the beginning of the lines that were neither fields nor comments.
 	otherText []byte
+	onComment func() error // may be nil
 }
 
 func newEventReader(from io.Reader) *eventReader {
@@ -91,7 +92,13 @@ func (r *eventReader) next() (e event, err error) {
 			}
 		case "event":
 			e.name = string(text)
-		case "", "id", "retry":
+		case "":
+			if len(line) > 0 && r.onComment != nil {
+				if err := r.onComment(); err != nil {
+					return e, err
+				}
+			}
+		case "id", "retry":
 		default:
 			r.otherText = append(r.otherText, line[:min(len(line), maxErrorBytes-len(r.otherText))]...)
 		}

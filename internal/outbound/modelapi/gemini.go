@@ -14,11 +14,11 @@ func geminiRequest(m Model, c *conversation) (string, object) {
 	for _, t := range c.turns {
 		switch {
 		case t.Role == RoleUser:
-			list.add("user", geminiText(t.Text))
+			list.add("user", t.content(geminiFile, geminiText)...)
 		case t.state != nil:
 			list.add("model", t.state...)
 		default:
-			list.add("model", geminiParts(t.Message)...)
+			list.add("model", geminiParts(t)...)
 		}
 		for i, r := range t.results {
 			response := object{"output": r.Text}
@@ -52,14 +52,16 @@ func forbidGeminiCalls(body object) {
 
 func geminiText(text string) any { return object{"text": text} }
 
-func geminiParts(m Message) (parts []any) {
-	if m.Text != "" {
-		parts = append(parts, geminiText(m.Text))
-	}
-	for i, c := range m.ToolCalls {
+func geminiFile(f File) any {
+	return object{"inlineData": object{"mimeType": f.MediaType, "data": f.Data}}
+}
+
+func geminiParts(t turn) []any {
+	parts := t.content(geminiFile, geminiText)
+	for i, c := range t.ToolCalls {
 		part := object{"functionCall": geminiFunction(c, "args", c.argumentObject())}
 		if i == 0 {
-			part["thoughtSignature"] = foreignSignature
+			part["thoughtSignature"] = cmp.Or(t.signature, foreignSignature)
 		}
 		parts = append(parts, part)
 	}
@@ -133,7 +135,8 @@ func (d *decoder) addGeminiPart(raw json.RawMessage) {
 	d.parse(string(raw), &part)
 	switch {
 	case part.Call != nil:
-		d.addCall(part.Call.ID, part.Call.Name, string(part.Call.Args))
+		call := d.addCall(part.Call.ID, part.Call.Name, string(part.Call.Args))
+		call.metadata.Google.Signature = part.Signature
 	case part.Thought:
 		d.addReasoning(new(stringJoiner).decode(string(part.Text)))
 	default:

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
+	"time"
 )
 
 // FinishReason is why a model stopped, in the same words for all APIs.
@@ -23,9 +25,13 @@ const (
 	finishInvalid FinishReason = "invalid" // becomes an error
 )
 
+// maxKeepAlive is how long after an event comments count as a sign of life.
+const maxKeepAlive = 10 * time.Minute
+
 // Delta is what one event adds to an answer.
 type Delta struct {
 	Text, Reasoning string
+	KeepAlive       bool // it is only a comment, so the model may not have begun
 }
 
 // Answer is the result of Generate.
@@ -36,6 +42,7 @@ type Answer struct {
 	Reasoning     string
 	Finish        FinishReason
 	ServiceReason string // the service's own name for Finish
+	ContextFull   bool   // the reason for FinishLength is the context, not MaxTokens
 	Usage         Usage
 	// UncountedBytes is the size of the output, with reasoning and tool calls, if the service sent no
 	// final count of its tokens. It is set after an error too.
@@ -72,14 +79,45 @@ func (m Model) Generate(ctx context.Context, client *http.Client, prompt Prompt,
 	if err := m.Validate(); err != nil {
 		return Answer{}, &Error{Message: err.Error()}
 	}
+	var failure *Error
+	if prompt.Messages, failure = m.checkFiles(prompt.Messages); failure != nil {
+		return Answer{}, m.redact(failure)
+	}
 	c, err := m.newConversation(prompt)
 	if err != nil {
 		return Answer{}, m.redact(&Error{Message: err.Error(), BadInput: true})
 	}
+	if m.API == Ollama && c.hasFiles() && m.ollamaLacksVision(ctx, client) {
+		return Answer{}, refusedFile("the model takes no images; send text, or use a model with vision")
+	}
+	for {
+		began := false
+		answer, err := m.send(ctx, client, c, func(d Delta) error {
+			began = began || !d.KeepAlive
+			return onEvent(d)
+		})
+		failure, failed := errors.AsType[*Error](err)
+		if failed && !began && c.adapt(failure) {
+			continue
+		}
+		if failed && c.hasFiles() {
+			failure.blameFiles()
+		}
+		return answer, err
+	}
+}
+
+// send makes one request.
+func (m Model) send(ctx context.Context, client *http.Client, c *conversation,
+	onEvent func(Delta) error,
+) (Answer, error) {
 	options, _ := m.options() // checked by Validate
 	path, request := protocols[m.API].request(m, c)
-	if merge(request, options); prompt.NoToolCalls && len(c.tools) > 0 {
+	if merge(request, options); c.noToolCalls && len(c.tools) > 0 {
 		protocols[m.API].forbidCalls(request)
+	}
+	if c.schema != nil {
+		merge(request, m.schemaMembers(c.schema))
 	}
 	body, failure := m.post(ctx, client, path, request)
 	if failure != nil {
@@ -96,10 +134,21 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 		decoder: decoder{limit: maxAnswerBytes, needsEnd: true}}
 	unreadable := 0 // bytes of an event, which the service bills all the same
 	defer func() { result.UncountedBytes = max(s.uncountedBytes(), unreadable) }()
+	var waitingSince time.Time
+	var stopped error
+	s.reader.onComment = func() error {
+		if time.Since(waitingSince) < maxKeepAlive {
+			stopped = onEvent(Delta{KeepAlive: true})
+		}
+		return stopped
+	}
 	for {
+		waitingSince = time.Now()
 		e, err := s.next()
 		var failure *Error
 		switch {
+		case stopped != nil:
+			return Answer{Usage: s.usage}, stopped
 		case errors.Is(err, io.EOF):
 			answer, failure := m.answer(&s.decoder)
 			if failure != nil {
@@ -119,7 +168,8 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 		if failure != nil {
 			return Answer{Usage: s.usage}, m.redact(failure)
 		}
-		if err := onEvent(Delta{s.newText.String(), s.newReasoning.String()}); err != nil {
+		delta := Delta{Text: s.newText.String(), Reasoning: s.newReasoning.String()}
+		if err := onEvent(delta); err != nil {
 			return Answer{Usage: s.usage}, err
 		}
 	}
@@ -137,7 +187,7 @@ func streamError(ctx context.Context, err error) *Error {
 
 // answer returns the result of a stream that has ended.
 func (m Model) answer(d *decoder) (Answer, *Error) {
-	a := Answer{Message: Message{Role: RoleAssistant, Text: d.text.String()},
+	a := Answer{Message: Message{Role: RoleAssistant, Text: d.text.String(), Thoughts: m.thoughts(d)},
 		Reasoning: d.reasoning.String(), Finish: d.finishReason(), ServiceReason: d.reason,
 		Usage: Usage{max(d.usage.InputTokens, 0), max(d.usage.OutputTokens, 0)}}
 	switch {
@@ -147,9 +197,13 @@ func (m Model) answer(d *decoder) (Answer, *Error) {
 		return a, &Error{Code: d.reason, Retryable: true,
 			Message: "the model wrote an invalid tool call or answer, with the reason " + d.reason}
 	case a.Finish != FinishToolCalls:
+		a.ContextFull = m.filledContext(a)
 		return a, nil
 	}
 	a.ToolCalls = d.toolCalls()
+	if meta := d.calls[0].metadata; meta != (metadata{}) {
+		a.ToolCalls[0].Metadata = m.encodeMetadata(meta)
+	}
 	items, err := marshal(protocols[m.API].state(d, a.Message))
 	a.State = &State{API: m.API, Model: m.Name}
 	if err == nil {
@@ -159,4 +213,14 @@ func (m Model) answer(d *decoder) (Answer, *Error) {
 		return a, &Error{Message: "encode the model's state: " + err.Error()}
 	}
 	return a, nil
+}
+
+// filledContext reports whether the context has cut an answer short. Local servers give the same
+// reason as for the token limit, so the sign is an answer well below that limit.
+func (m Model) filledContext(a Answer) bool {
+	if a.ServiceReason != "length" {
+		return a.ServiceReason == "model_context_window_exceeded" || a.ServiceReason == "model_length"
+	}
+	otherLimit := strings.Contains(m.Options, "_tokens") || strings.Contains(m.Options, "_predict")
+	return !otherLimit && a.Usage.OutputTokens > 0 && a.Usage.OutputTokens < int64(m.MaxTokens)*9/10
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func mustGenerate(t *testing.T, m modelapi.Model, p modelapi.Prompt) modelapi.An
 func withoutIDs(calls []modelapi.ToolCall) []modelapi.ToolCall {
 	calls = slices.Clone(calls)
 	for i := range calls {
-		calls[i].ID = ""
+		calls[i].ID, calls[i].Metadata = "", nil
 	}
 	return calls
 }
@@ -64,7 +65,7 @@ func TestModel_Generate_WithTools(t *testing.T) {
 		p := modelapi.Prompt{Messages: slices.Clone(question.Messages), Tools: tools}
 		a := mustGenerate(t, m, p)
 		if a.Text != "Let me look 😀" || a.Reasoning != "Hmm" || a.Finish != modelapi.FinishToolCalls ||
-			a.Usage != (modelapi.Usage{InputTokens: 10, OutputTokens: 5}) || !slices.Equal(withoutIDs(a.ToolCalls), calls) {
+			a.Usage != (modelapi.Usage{InputTokens: 10, OutputTokens: 5}) || !reflect.DeepEqual(withoutIDs(a.ToolCalls), calls) {
 			t.Fatalf("got %+v", a)
 		}
 		var stored modelapi.Message

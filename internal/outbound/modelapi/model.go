@@ -1,11 +1,12 @@
 // Package modelapi speaks the HTTP APIs of language and embedding models, as described in
-// docs/format/model-apis.md. It makes one attempt at each request with the caller's HTTP client, so
-// the caller decides which hosts may be reached, how long to wait and when to retry. It has no
-// state and starts no goroutines.
+// docs/format/model-apis.md. It never sends the same request twice, and uses the caller's HTTP
+// client, so the caller decides which hosts may be reached, how long to wait and when to retry. It
+// has no state and starts no goroutines.
 package modelapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,6 +52,9 @@ type Model struct {
 	MaxTokens int
 	// Options is empty or a JSON object, which is merged into each request.
 	Options string
+	// Headers is empty or a JSON object, and Query is a URL's query. If a value in them has {secret},
+	// the secret goes there instead of into the API's usual header.
+	Headers, Query string
 }
 
 // Validate returns an error that names the first invalid field. It never contains the secret.
@@ -63,7 +67,8 @@ func (m Model) Validate() error {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
 		return errors.New("url must be the service's base URL, such as 'https://api.openai.com/v1'")
 	case u.User != nil || strings.ContainsAny(m.URL, "?#"):
-		return errors.New("url must not have a user, a query or a fragment; give the key as secret")
+		return errors.New("url must not have a user, a query or a fragment; use the options secret " +
+			"and query")
 	case strings.TrimSpace(m.Name) == "":
 		return errors.New("name must be the service's name for the model, such as " +
 			"'text-embedding-3-small'")
@@ -78,7 +83,9 @@ func (m Model) Validate() error {
 		return fmt.Errorf("max_tokens must be positive, not %d", m.MaxTokens)
 	}
 	_, err = m.options()
-	return err
+	_, ofHeaders := m.headers()
+	_, ofQuery := m.query()
+	return cmp.Or(err, ofHeaders, ofQuery)
 }
 
 // object is a JSON object in a request.

@@ -12,7 +12,11 @@ func ollamaRequest(m Model, c *conversation) (string, object) {
 	}
 	for _, t := range c.turns {
 		if messages = append(messages, t.state...); t.state == nil {
-			messages = append(messages, ollamaMessage(t.Message))
+			message := ollamaMessage(t.Message)
+			if t.thoughts != nil {
+				message["thinking"] = t.thoughts[0].text
+			}
+			messages = append(messages, message)
 		}
 		for i, r := range t.results {
 			messages = append(messages, object{"role": "tool", "tool_name": t.ToolCalls[i].Name,
@@ -23,6 +27,9 @@ func ollamaRequest(m Model, c *conversation) (string, object) {
 	if m.MaxTokens > 0 {
 		body["options"] = object{"num_predict": m.MaxTokens}
 	}
+	if c.noTruncation {
+		body["truncate"], body["shift"] = false, false
+	}
 	addFunctionTools(body, c.tools)
 	return "/chat", body
 }
@@ -32,6 +39,10 @@ func forbidOllamaCalls(body object) { delete(body, "tools") }
 
 func ollamaMessage(m Message) object {
 	o := object{"role": m.Role, "content": m.Text}
+	for _, f := range m.Files {
+		images, _ := o["images"].([][]byte)
+		o["images"] = append(images, f.Data)
+	}
 	var calls []object
 	for _, c := range m.ToolCalls {
 		calls = append(calls, object{"function": object{"name": c.Name, "arguments": c.argumentObject()}})

@@ -13,14 +13,22 @@ var (
 	openAIModel = regexp.MustCompile(`^(o\d|gpt-\d)`)
 )
 
+func (m Model) isOpenAI() bool {
+	return openAIHost.MatchString(m.URL) || openAIModel.MatchString(m.Name)
+}
+
 func openAIRequest(m Model, c *conversation) (string, object) {
 	var messages []any
 	if c.system != "" {
 		messages = append(messages, object{"role": "system", "content": c.system})
 	}
-	for _, t := range c.turns {
+	for i, t := range c.turns {
+		if t.Role == RoleUser && i > 0 && c.turns[i-1].results != nil &&
+			mistralModel.MatchString(m.Name) { // which refuses a question directly after a result
+			messages = append(messages, object{"role": "assistant", "content": "(No answer.)"})
+		}
 		if messages = append(messages, t.state...); t.state == nil {
-			messages = append(messages, openAIMessage(t.Message, nil))
+			messages = append(messages, m.openAITurn(t, c.needsReasoning))
 		}
 		for _, r := range t.results {
 			messages = append(messages, object{"role": "tool", "tool_call_id": r.CallID,
@@ -29,13 +37,43 @@ func openAIRequest(m Model, c *conversation) (string, object) {
 	}
 	body := object{"model": m.Name, "messages": messages, "stream": true,
 		"stream_options": object{"include_usage": true}}
-	if m.MaxTokens > 0 && (openAIHost.MatchString(m.URL) || openAIModel.MatchString(m.Name)) {
+	if m.MaxTokens > 0 && m.isOpenAI() {
 		body["max_completion_tokens"] = m.MaxTokens
 	} else if m.MaxTokens > 0 {
 		body["max_tokens"] = m.MaxTokens
 	}
 	addFunctionTools(body, c.tools)
 	return "/chat/completions", body
+}
+
+// openAITurn encodes a turn that has no state.
+func (m Model) openAITurn(t turn, needsReasoning bool) object {
+	o := openAIMessage(t.Message, nil)
+	switch {
+	case len(t.Files) > 0:
+		o["content"] = t.content(m.openAIFile, textPart)
+	case t.thoughts != nil && t.thoughts[0].text != "":
+		o["reasoning_content"] = t.thoughts[0].text
+	case needsReasoning && t.Role == RoleAssistant:
+		o["reasoning_content"] = " "
+	}
+	if calls, ok := o["tool_calls"].([]object); ok && strings.Contains(m.URL, ".googleapis.com/") {
+		calls[0]["extra_content"] = object{"google": object{"thought_signature": foreignSignature}}
+	}
+	return o
+}
+
+// textPart returns a text in the format of OpenAI and Anthropic.
+func textPart(text string) any { return object{"type": "text", "text": text} }
+
+func (m Model) openAIFile(f File) any {
+	switch {
+	case f.MediaType != pdfType:
+		return object{"type": "image_url", "image_url": object{"url": f.dataURL()}}
+	case strings.Contains(m.URL, ".mistral.ai/"):
+		return object{"type": "document_url", "document_url": f.dataURL()}
+	}
+	return object{"type": "file", "file": object{"filename": f.Name, "file_data": f.dataURL()}}
 }
 
 // addFunctionTools adds tools in the format of OpenAI and Ollama.
@@ -114,7 +152,7 @@ func (d *decoder) decodeOpenAI(e event) {
 				Content          json.RawMessage   `json:"content"`
 				Refusal          json.RawMessage   `json:"refusal"`
 				Reasoning        string            `json:"reasoning"`
-				ReasoningContent string            `json:"reasoning_content"`
+				ReasoningContent *string           `json:"reasoning_content"`
 				ReasoningDetails []json.RawMessage `json:"reasoning_details"`
 				ToolCalls        []openAICallDelta `json:"tool_calls"`
 			} `json:"delta"`
@@ -136,8 +174,10 @@ func (d *decoder) decodeOpenAI(e event) {
 		}
 		delta := choice.Delta
 		d.reason = cmp.Or(choice.FinishReason, d.reason)
-		d.addReasoning(cmp.Or(delta.ReasoningContent, delta.Reasoning))
-		d.openAI.returnReasoning = d.openAI.returnReasoning || delta.ReasoningContent != ""
+		if text := delta.ReasoningContent; text != nil { // DeepSeek needs even an empty one back
+			d.openAI.returnReasoning, delta.Reasoning = true, cmp.Or(*text, delta.Reasoning)
+		}
+		d.addReasoning(delta.Reasoning)
 		for _, detail := range delta.ReasoningDetails {
 			d.addReasoningDetail(detail)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -54,6 +55,11 @@ func (m Model) post(ctx context.Context, client *http.Client, path string, body 
 		return nil, &Error{Message: err.Error()}
 	}
 	m.setHeaders(r.Header)
+	headers, _ := m.headers() // both are checked by Validate
+	query, _ := m.query()
+	maps.Copy(r.Header, headers)
+	maps.Copy(query, r.URL.Query())
+	r.URL.RawQuery = query.Encode()
 	direct := *client // net/http would send x-api-key along to any host
 	direct.CheckRedirect = func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
@@ -79,7 +85,7 @@ func (m Model) setHeaders(h http.Header) {
 		h.Set("Anthropic-Version", anthropicVersion)
 	}
 	switch {
-	case m.Secret == "":
+	case m.Secret == "" || strings.Contains(m.Headers+m.Query, secretMark):
 	case m.API == Anthropic:
 		h.Set("X-Api-Key", m.Secret)
 	case m.API == Gemini:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,6 +26,11 @@ type Prompt struct {
 	Tools    []Tool
 	// NoToolCalls makes the model answer with text, as in the last of a limited number of rounds.
 	NoToolCalls bool
+	// Schema is empty or a JSON schema for the answer. Not all services enforce it, so the caller
+	// must validate the answer.
+	Schema json.RawMessage
+	// NoTruncation makes Ollama report a full context instead of dropping text.
+	NoTruncation bool
 }
 
 // Message is a message of a conversation. It can be stored as JSON.
@@ -32,7 +38,10 @@ type Message struct {
 	Role Role   `json:"role"`
 	Text string `json:"text,omitempty"`
 
+	Files []File `json:"-"` // for RoleUser
+
 	// These are for RoleAssistant.
+	Thoughts  []Thought  `json:"thoughts,omitempty"`
 	ToolCalls []ToolCall `json:"tool_calls,omitempty"`
 	State     *State     `json:"state,omitempty"`
 
@@ -48,11 +57,13 @@ type ToolCall struct {
 	// which should be a JSON object, may be any text.
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`
+	// Metadata is like that of a Thought.
+	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
 // State is a message with tool calls in its API's own format, with the signed or encrypted
 // reasoning that must come back with the results. It replaces the message's text and calls in
-// requests to the same model, and is ignored for any other.
+// requests to the same model, and is ignored for any other. It must never come from a user.
 type State struct {
 	API   API               `json:"api"`
 	Model string            `json:"model"`
@@ -76,6 +87,10 @@ type conversation struct {
 	system string
 	turns  []turn // none is empty, and the last one is the user's or has results
 	tools  []Tool
+	schema json.RawMessage // for the service to enforce
+
+	noToolCalls, noTruncation bool
+	needsReasoning            bool // each message of the assistant must have reasoning_content
 }
 
 // turn is a message of the user or the assistant.
@@ -83,10 +98,14 @@ type turn struct {
 	Message
 	state   []any     // the items of a State that is of this model
 	results []Message // one for each call, in the same order
+
+	// These are for a turn without a state.
+	thoughts  []ownThought
+	signature string // Gemini's, of the first call
 }
 
 func (m Model) newConversation(p Prompt) (c *conversation, err error) {
-	c = &conversation{}
+	c = &conversation{noToolCalls: p.NoToolCalls, noTruncation: p.NoTruncation}
 	if c.tools, err = checkTools(p.Tools); err != nil {
 		return nil, err
 	}
@@ -106,11 +125,8 @@ func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 			if rest, err = t.takeResults(rest); err != nil {
 				return nil, err
 			}
-			if s := t.State; s != nil && s.API == m.API && s.Model == m.Name {
-				t.state = anyList(s.Items)
-			}
 			c.turns = append(c.turns, t)
-		case t.Text == "":
+		case t.Text == "" && len(t.Files) == 0:
 		case t.Role == RoleSystem:
 			system = append(system, t.Text)
 		default:
@@ -121,7 +137,19 @@ func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 		return nil, errors.New("there is nothing to answer: the last message that is not empty must " +
 			"be the user's or the result of a tool; check the order of the messages")
 	}
+	if len(p.Schema) > 0 {
+		system = append(system, schemaInstruction+string(p.Schema))
+		if len(c.tools) == 0 || p.NoToolCalls || m.callsToolsWithSchema() {
+			c.schema = p.Schema
+		}
+	}
 	c.system, c.turns = strings.Join(system, "\n\n"), joinTexts(c.turns)
+	for i := range c.turns {
+		if c.turns[i].Role == RoleAssistant {
+			m.restoreReasoning(&c.turns[i])
+		}
+	}
+	m.repairCalls(c.turns)
 	return c, nil
 }
 
@@ -156,8 +184,9 @@ func joinTexts(turns []turn) (joined []turn) {
 		texts := []string{t.Text}
 		for ; t.results == nil && n < len(turns) && turns[n].Role == t.Role &&
 			turns[n].results == nil; n++ {
-			texts = append(texts, turns[n].Text)
+			texts, t.Files = append(texts, turns[n].Text), slices.Concat(t.Files, turns[n].Files)
 		}
+		texts = slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 		t.Text = strings.Join(texts, "\n\n")
 		joined, turns = append(joined, t), turns[n:]
 	}

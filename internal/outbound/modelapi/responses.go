@@ -9,6 +9,10 @@ import (
 func responsesRequest(m Model, c *conversation) (string, object) {
 	var input []any
 	for _, t := range c.turns {
+		for _, thought := range t.thoughts { // without an id, which could name a stored item
+			input = append(input, object{"type": "reasoning", "summary": []any{},
+				"encrypted_content": thought.OpenAI.Encrypted})
+		}
 		if input = append(input, t.state...); t.state == nil {
 			input = append(input, responsesItems(t.Message)...)
 		}
@@ -35,9 +39,22 @@ func responsesRequest(m Model, c *conversation) (string, object) {
 	return "/responses", body
 }
 
+func responsesText(text string) any { return object{"type": "input_text", "text": text} }
+
+func responsesFile(f File) any {
+	if f.MediaType == pdfType {
+		return object{"type": "input_file", "filename": f.Name, "file_data": f.dataURL()}
+	}
+	return object{"type": "input_image", "image_url": f.dataURL(), "detail": "auto"}
+}
+
 func responsesItems(m Message) (items []any) {
-	if m.Text != "" {
-		items = append(items, object{"role": m.Role, "content": m.Text})
+	message := object{"type": "message", "role": m.Role, "content": m.Text} // llama.cpp needs the type
+	if len(m.Files) > 0 {
+		message["content"] = m.content(responsesFile, responsesText)
+	}
+	if m.Text != "" || len(m.Files) > 0 {
+		items = append(items, message)
 	}
 	for _, c := range m.ToolCalls {
 		items = append(items, object{"type": "function_call", "call_id": c.ID, "name": c.Name,
@@ -112,6 +129,9 @@ func (d *decoder) addResponsesItem(raw json.RawMessage) {
 	var item responsesItem
 	d.parse(string(raw), &item)
 	d.keepItem(raw)
+	if item.Type == "reasoning" && item.Encrypted != "" && d.err == nil {
+		d.encrypted = append(d.encrypted, item.Encrypted)
+	}
 	if item.Type == "function_call" {
 		d.addCall(item.CallID, item.Name, new(stringJoiner).decode(string(item.Arguments)))
 	}

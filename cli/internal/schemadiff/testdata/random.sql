@@ -3,7 +3,7 @@ CREATE NAMESPACE app STRICT {{pick "team" "" "WITH (team = 'a')" "WITH (team = '
 USE app;
 {{if on "model"}}
 CREATE MODEL mini WITH (api = 'openai', url = '{{.}}/{{pick "url" "v1" "v2"}}', name = '{{pick "name" "a" "b"}}',
-  dimensions = 3 {{pick "options" "" ", max_tokens = 9, daily_tokens = 500" ", secret = ?" ", options = '{\"a\": 1}'"}});
+  dimensions = 3 {{pick "options" "" ", max_tokens = 9, daily_tokens = 500" ", secret = ?" ", options = '{\"a\": 1}', headers = '{\"b\": \"c\"}', query = 'v=1'"}});
 GRANT EXECUTE ON MODEL mini TO {{pick "model grant" "user" "writer, user" "admin"}};
 {{end}}
 {{$limit := pick "limit" "check" "policy" "other policy" "revoke" "grant"}}

@@ -42,13 +42,16 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 	}
 	s.calls.Add(1)
 	answer, err := h.endpoint(h.secret).Generate(ctx, s.client, prompt, func(d modelapi.Delta) error {
-		began = true
+		began = began || !d.KeepAlive
 		return emit(d.Text, true)
 	})
 	if began || ctx.Err() != nil || answer.Usage != (modelapi.Usage{}) || answer.UncountedBytes > 0 {
 		answer.Usage = withEstimates(answer.Usage, size, answer.UncountedBytes)
 	}
 	defer settle(answer.Usage)
+	for i, thought := range answer.Thoughts {
+		answer.Thoughts[i].Text, _ = outbound.Mask(thought.Text, secrets, minMaskedInAnswer, false)
+	}
 	if err == nil {
 		return answer, emit("", false)
 	}
@@ -63,6 +66,12 @@ func promptBytes(p modelapi.Prompt) (n int) {
 	const framing = 16 // a role and separators
 	for _, m := range p.Messages {
 		n += framing + len(m.Text)
+		for _, f := range m.Files {
+			n += f.TextBytes()
+		}
+		for _, thought := range m.Thoughts {
+			n += len(thought.Text) + len(thought.Metadata)
+		}
 		for _, c := range m.ToolCalls {
 			n += framing + len(c.Name) + len(c.Arguments)
 		}
@@ -70,7 +79,7 @@ func promptBytes(p modelapi.Prompt) (n int) {
 	for _, t := range p.Tools {
 		n += framing + len(t.Name) + len(t.Description) + len(t.Parameters)
 	}
-	return n
+	return n + 2*len(p.Schema) // as an instruction, and as the format
 }
 
 // Tool describes the procedure with a full name to the model. granted reports whether anyone has

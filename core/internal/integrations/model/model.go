@@ -37,8 +37,16 @@ type Definition struct {
 	Changed    time.Time    `json:"changed"`
 	// DailyTokens caps the tokens of all callers in a day, unless it is 0.
 	DailyTokens int `json:"daily_tokens,omitempty"`
+	// Headers and Query are as in modelapi.Model.
+	Headers string `json:"headers,omitempty"`
+	Query   string `json:"query,omitempty"`
 	// FormerFingerprints are those that the model had at other URLs, oldest first.
 	FormerFingerprints []string `json:"former_fingerprints,omitempty"`
+}
+
+// NeedsRelease05 reports whether the model has an option that release 0.4 would ignore.
+func (d *Definition) NeedsRelease05() bool {
+	return d.DailyTokens > 0 || d.Headers != "" || d.Query != ""
 }
 
 // SealLabel binds the encrypted secret to its model and to the server that it was given for.
@@ -56,7 +64,8 @@ func (d *Definition) origin() string {
 // endpoint returns the model as package modelapi calls it.
 func (d *Definition) endpoint(secret string) modelapi.Model {
 	return modelapi.Model{API: modelapi.API(d.API), URL: d.URL, Name: d.RemoteName, Secret: secret,
-		Dimensions: d.Dimensions, MaxTokens: d.MaxTokens, Options: d.Options}
+		Dimensions: d.Dimensions, MaxTokens: d.MaxTokens, Options: d.Options, Headers: d.Headers,
+		Query: d.Query}
 }
 
 // All returns the definitions, ordered by name.

@@ -71,6 +71,10 @@ func (d *Definition) set(name, text string) (err error) {
 		d.DailyTokens, err = parseCount(name, text, math.MaxInt)
 	case "options":
 		d.Options = text
+	case "headers":
+		d.Headers = text
+	case "query":
+		d.Query = text
 	}
 	return err
 }

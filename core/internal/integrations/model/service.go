@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -143,6 +144,22 @@ func (s *Service) Open(ctx context.Context, c Caller, name string) (*Handle, err
 	return h, nil
 }
 
+// refusals has the error for each kind of a provider's refusal.
+var refusals = map[modelapi.Kind]struct {
+	code    fault.Code
+	reason  detail.Reason
+	summary string
+}{
+	modelapi.TooLarge: {fault.InvalidParameter, detail.ModelContextFull,
+		"refused the input, which is too long"},
+	modelapi.Filtered: {fault.InvalidParameter, detail.ModelContentFilter,
+		"refused the input because of a content filter"},
+	modelapi.FileRefused: {fault.InvalidParameter, detail.ModelFile,
+		"can't read a file of this type, size or encoding"},
+	modelapi.NoBalance: {fault.PreconditionFailed, detail.ModelBalance,
+		"has used up its balance or quota at the provider"},
+}
+
 // Fault returns the error for the caller after a request has failed for good.
 func (h *Handle) Fault(e *modelapi.Error) error {
 	switch {
@@ -150,6 +167,9 @@ func (h *Handle) Fault(e *modelapi.Error) error {
 		return e.Err
 	case fault.Is(e.Err, fault.PermissionDenied): // the host has an address that is not allowed
 		return h.failure(fault.PreconditionFailed, "can't be called", e.Error())
+	case e.Kind != "":
+		r := refusals[e.Kind]
+		return detail.WithReason(h.failure(r.code, r.summary, e.Error()), r.reason)
 	case e.Retryable:
 		err := h.failure(fault.ModelUnavailable, "is not available at the moment", e.Error())
 		err.RetryAfter = e.RetryAfter
@@ -160,13 +180,13 @@ func (h *Handle) Fault(e *modelapi.Error) error {
 	return h.failure(fault.PreconditionFailed, "gave no usable response", e.Error())
 }
 
-// failure logs a failed call, and returns its error. Only a dba gets the detail, which may describe
+// failure logs a failed call, and returns its error. Only a dba gets the cause, which may describe
 // the provider's account.
-func (h *Handle) failure(code fault.Code, summary, detail string) *fault.Error {
-	detail, _ = outbound.Mask(detail, map[string]string{"secret": h.secret}, 1, false)
-	h.service.deps.Logger.Warn("a call of a model failed", "model", h.Name, "error", detail)
+func (h *Handle) failure(code fault.Code, summary, cause string) *fault.Error {
+	cause, _ = outbound.Mask(cause, map[string]string{"secret": h.secret}, 1, false)
+	h.service.deps.Logger.Warn("a call of a model failed", "model", h.Name, "error", cause)
 	if !access.Manages(h.caller.Payer.Role) {
 		return fault.New(code, "model %s %s; the server's log has the reason", h.Name, summary)
 	}
-	return fault.New(code, "model %s %s: %s", h.Name, summary, detail)
+	return fault.New(code, "model %s %s: %s", h.Name, summary, cause)
 }

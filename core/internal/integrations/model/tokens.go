@@ -40,14 +40,19 @@ func withEstimates(u modelapi.Usage, inputBytes, uncountedBytes int) modelapi.Us
 	}
 }
 
-// PrepareCap must precede a statement that sets options of a model. If they give it a cap, the
-// tokens that it has used today without one count against that.
-func (s *Service) PrepareCap(ctx context.Context, name string, options map[string]string) error {
+// Prepare must precede a statement that sets options of a model. If they give it a cap, the tokens
+// that it has used today without one count against that.
+func (s *Service) Prepare(ctx context.Context, name string, options map[string]string) error {
+	for _, option := range []string{"daily_tokens", "headers", "query"} {
+		if options[option] == "" {
+			continue
+		}
+		if err := upgrade.Release05.Require(ctx, s.deps.Tables, "the option "+option); err != nil {
+			return err
+		}
+	}
 	if options["daily_tokens"] == "" {
 		return nil
-	}
-	if err := upgrade.Release05.Require(ctx, s.deps.Tables, "daily_tokens"); err != nil {
-		return err
 	}
 	var d Definition
 	if _, err := s.deps.Tables.Get(catalog.KeptModels, name, &d); err != nil || d.DailyTokens > 0 {

@@ -78,7 +78,7 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 }
 
 func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateModel) (string, error) {
-	if err := p.Service.PrepareCap(ctx, n.Name, n.Options); err != nil {
+	if err := p.Service.Prepare(ctx, n.Name, n.Options); err != nil {
 		return "", err
 	}
 	return p.change(ctx, c, n.Name, func(d *model.Definition) (string, bool, error) {
@@ -111,7 +111,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateMode
 }
 
 func (p *Parts) alter(ctx context.Context, c *statement.Call, n *ast.AlterModel) (string, error) {
-	if err := p.Service.PrepareCap(ctx, n.Name, n.Options); err != nil {
+	if err := p.Service.Prepare(ctx, n.Name, n.Options); err != nil {
 		return "", err
 	}
 	return p.change(ctx, c, n.Name, func(d *model.Definition) (string, bool, error) {

@@ -74,6 +74,18 @@ func (f *fixture) contains(got any, want string) {
 
 const usesModel = "SELECT EMBED('mini', 'a text') IS NOT NULL AS ok"
 
+func TestModel_headersAndQuery(t *testing.T) {
+	t.Parallel()
+	f := open(t, engine.Options{})
+	f.Fails(root, fault.InvalidParameter, `ALTER MODEL mini SET (headers = '{"api-key": "plain"}')`)
+	f.Run(root, `ALTER MODEL mini SET (headers = '{"api-key": "{secret}"}', query = 'api-version=1')`)
+	f.Run(root, usesModel)
+	if r := f.provider.Requests()[0]; r.Header.Get("Authorization") != "" || r.Query.Get("api-version") != "1" {
+		t.Errorf("got %v and %v", r.Header, r.Query)
+	}
+	f.contains(f.Rows(root, "SHOW MODELS"), `{"api-key": "{secret}"} api-version=1`)
+}
+
 func TestModel_definitions(t *testing.T) {
 	t.Parallel()
 	other := modeltest.Start(t)

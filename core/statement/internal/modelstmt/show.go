@@ -30,7 +30,8 @@ func (p *Parts) list(ctx context.Context, c *statement.Call, _ *ast.ShowModels) 
 		{Name: "max_tokens", Kind: value.Int64}, {Name: "options", Kind: value.Text},
 		{Name: "grants", Kind: value.Text}, {Name: "changed_by", Kind: value.Text},
 		{Name: "changed", Kind: value.Timestamp}, {Name: "daily_tokens", Kind: value.Int64},
-		{Name: "tokens_today", Kind: value.Int64},
+		{Name: "tokens_today", Kind: value.Int64}, {Name: "headers", Kind: value.Text},
+		{Name: "query", Kind: value.Text},
 		{Name: "problem", Kind: value.Text}, // the doctor of every release reads the last column
 	}
 	manages := c.ID.As == "" && access.Manages(c.ID.Role)
@@ -60,7 +61,7 @@ func (p *Parts) list(ctx context.Context, c *statement.Call, _ *ast.ShowModels) 
 	return &statement.Answer{Columns: columns, Rows: result.Given(rows)}, nil
 }
 
-func usesLaterColumns(d model.Definition) bool { return d.DailyTokens > 0 }
+func usesLaterColumns(d model.Definition) bool { return d.NeedsRelease05() }
 
 // missingRows returns a row with only a name and a problem for each model that doesn't exist
 // although an embedding column waits for it, as after the restore of a namespace.
@@ -95,7 +96,8 @@ func (p *Parts) row(ctx context.Context, d *model.Definition) []value.Value {
 		result.Text(d.Name), result.Text(d.API), result.Text(d.URL), result.Text(d.RemoteName),
 		value.NewBool(d.Sealed != nil), countOrNull(d.Dimensions), countOrNull(d.MaxTokens),
 		result.TextOrNull(d.Options), result.TextOrNull(strings.Join(d.Grants, ", ")),
-		result.TextOrNull(d.By), result.Time(d.Changed), countOrNull(d.DailyTokens), today, problem,
+		result.TextOrNull(d.By), result.Time(d.Changed), countOrNull(d.DailyTokens), today,
+		result.TextOrNull(d.Headers), result.TextOrNull(d.Query), problem,
 	}
 }
 

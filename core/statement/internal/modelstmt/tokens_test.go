@@ -157,6 +157,8 @@ func TestTokens_needTheUpgrade(t *testing.T) {
 	f.Run(root, usesModel)
 	f.Fails(root, fault.Unsupported, usage)
 	f.Fails(root, fault.Unsupported, "ALTER MODEL mini SET (daily_tokens = 4)")
+	f.Fails(root, fault.Unsupported, "ALTER MODEL mini SET (query = 'v=1')")
+	f.Fails(root, fault.Unsupported, `ALTER MODEL mini SET (headers = '{"a": "b"}')`)
 	f.Fails(alice, fault.Unsupported, usesModel)
 	f.Run(root, "CLUSTER UPGRADE")
 	f.Run(alice, usesModel)

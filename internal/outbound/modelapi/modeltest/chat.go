@@ -60,7 +60,7 @@ func (s *Server) chat(parse func(*exchange) error, write func(*replyStream)) fun
 		if err := parse(x); err != nil {
 			return err
 		}
-		if err := x.checkConversation(); err != nil || !s.admit(x) {
+		if err := x.checkConversation(); err != nil || !s.admit(x) || !s.fitContext(x) {
 			return err
 		}
 		x.w.Header().Set("Content-Type", "text/event-stream")
@@ -107,6 +107,11 @@ func (x *exchange) checkConversation() error {
 	}
 	var open []modelapi.ToolCall
 	for _, m := range x.Messages {
+		for _, c := range m.ToolCalls {
+			if !validName.MatchString(c.Name) {
+				return fmt.Errorf("a call has the invalid name %q", c.Name)
+			}
+		}
 		i := slices.IndexFunc(open, func(c modelapi.ToolCall) bool { return c.ID == m.CallID })
 		switch {
 		case m.Role == modelapi.RoleTool && i < 0:
@@ -137,7 +142,8 @@ func (x *exchange) addTool(name string, schema object) error {
 }
 
 func (x *exchange) addText(role modelapi.Role, text string) {
-	x.Messages = append(x.Messages, modelapi.Message{Role: role, Text: text})
+	x.Messages = append(x.Messages, modelapi.Message{Role: role, Text: text, Files: x.files})
+	x.files = nil
 }
 
 // addCall adds a call to the assistant's current message.

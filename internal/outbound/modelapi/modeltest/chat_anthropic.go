@@ -11,6 +11,11 @@ import (
 type anthropicBlock struct {
 	Type, Text, Thinking, Signature, ID, Name, Content string
 
+	Source struct {
+		Type      string
+		MediaType string `json:"media_type"`
+		Data      []byte
+	}
 	Input   object
 	CallID  string `json:"tool_use_id"`
 	IsError bool   `json:"is_error"`
@@ -30,8 +35,9 @@ func parseAnthropic(x *exchange) error {
 		}
 		Temperature float64
 		Thinking    object
-		ToolChoice  object `json:"tool_choice"`
-		MaxTokens   int    `json:"max_tokens"`
+		ToolChoice  object                        `json:"tool_choice"`
+		MaxTokens   int                           `json:"max_tokens"`
+		Output      struct{ Format outputFormat } `json:"output_config"`
 	}
 	switch err := x.decode(&r); {
 	case err != nil:
@@ -46,6 +52,7 @@ func parseAnthropic(x *exchange) error {
 	if x.Model = r.Model; r.System != "" {
 		x.addText(modelapi.RoleSystem, r.System)
 	}
+	ids := make(map[string]bool)
 	for i, m := range r.Messages {
 		if m.Role != []modelapi.Role{"user", "assistant"}[i%2] || len(m.Content) == 0 {
 			return errors.New("messages must have content, and alternate between user and assistant")
@@ -55,9 +62,17 @@ func parseAnthropic(x *exchange) error {
 			switch {
 			case b.Type == "text" && strings.TrimSpace(b.Text) != "":
 				x.addText(m.Role, b.Text)
+			case (b.Type == "image" || b.Type == "document") && b.Source.Type == "base64":
+				err := x.addFile("", b.Source.MediaType, b.Source.Data, b.Type == "document")
+				if err != nil {
+					return err
+				}
 			case b.Type == "thinking" && b.Signature == Signature:
-			case b.Type == "tool_use" && b.Input != nil && validName.MatchString(b.ID) &&
-				(!mustReason || !strings.HasSuffix(b.ID, afterReasoning)):
+			case b.Type == "thinking":
+				return errors.New("invalid `signature` in `thinking` block")
+			case b.Type == "tool_use" && b.Input != nil && validName.MatchString(b.ID) && !ids[b.ID] &&
+				(!mustReason || i != len(r.Messages)-2 || !strings.HasSuffix(b.ID, afterReasoning)):
+				ids[b.ID] = true
 				x.addCall(b.ID, b.Name, encode(b.Input))
 			case b.Type == "tool_result" && (b.Content != "" || !b.IsError):
 				x.addResult(b.CallID, b.Content, b.IsError)
@@ -66,6 +81,7 @@ func parseAnthropic(x *exchange) error {
 					"thinking", i, b.Type)
 			}
 		}
+		x.endMessage(m.Role)
 	}
 	for _, t := range r.Tools {
 		if err := x.addTool(t.Name, t.Schema); err != nil {
@@ -75,7 +91,7 @@ func parseAnthropic(x *exchange) error {
 	if r.ToolChoice["type"] == "none" {
 		x.Tools = nil
 	}
-	return nil
+	return x.setFormat(r.Output.Format)
 }
 
 func streamAnthropic(s *replyStream) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
@@ -16,6 +17,10 @@ type geminiContent struct {
 		FunctionCall           *struct {
 			ID, Name string
 			Args     object
+		}
+		InlineData *struct {
+			MimeType string
+			Data     []byte
 		}
 		FunctionResponse *struct {
 			ID, Name string
@@ -64,6 +69,12 @@ func parseGemini(x *exchange) error {
 			}
 		}
 	}
+	if schema := r.GenerationConfig["responseJsonSchema"]; schema != nil {
+		if x.Schema = encode(schema); r.GenerationConfig["responseMimeType"] != "application/json" ||
+			x.Tools != nil && strings.HasPrefix(x.Model, "gemini-2") {
+			return errors.New("the response mime type must be application/json, without function calling")
+		}
+	}
 	if r.ToolConfig.FunctionCallingConfig.Mode == "NONE" {
 		x.Tools = nil
 	}
@@ -75,6 +86,11 @@ func (x *exchange) addGeminiParts(c geminiContent, role modelapi.Role) error {
 	signed := false
 	for _, p := range c.Parts {
 		switch call, result := p.FunctionCall, p.FunctionResponse; {
+		case p.InlineData != nil:
+			f := p.InlineData
+			if err := x.addFile("", f.MimeType, f.Data, f.MimeType == pdfType); err != nil {
+				return err
+			}
 		case call != nil:
 			signed = signed || p.ThoughtSignature == Signature ||
 				p.ThoughtSignature == "skip_thought_signature_validator"
@@ -92,6 +108,7 @@ func (x *exchange) addGeminiParts(c geminiContent, role modelapi.Role) error {
 			x.addText(role, p.Text)
 		}
 	}
+	x.endMessage(role)
 	return nil
 }
 

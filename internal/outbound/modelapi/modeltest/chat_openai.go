@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
@@ -48,9 +49,9 @@ func parseOpenAI(x *exchange) error {
 		Stream   bool
 		Messages []struct {
 			Role      modelapi.Role
-			Content   *string
-			Reasoning string `json:"reasoning_content"`
-			CallID    string `json:"tool_call_id"`
+			Content   any
+			Reasoning *string `json:"reasoning_content"`
+			CallID    string  `json:"tool_call_id"`
 			ToolCalls []struct {
 				ID, Type string
 				Function struct{ Name, Arguments string }
@@ -62,6 +63,10 @@ func parseOpenAI(x *exchange) error {
 		StreamOptions       object `json:"stream_options"`
 		MaxTokens           int    `json:"max_tokens"`
 		MaxCompletionTokens int    `json:"max_completion_tokens"`
+		Format              struct {
+			Type   string
+			Schema outputFormat `json:"json_schema"`
+		} `json:"response_format"`
 	}
 	switch err := x.decode(&r); {
 	case err != nil:
@@ -74,14 +79,26 @@ func parseOpenAI(x *exchange) error {
 		return errors.New("this model takes max_completion_tokens instead of max_tokens")
 	}
 	x.Model = r.Model
-	for _, m := range r.Messages {
-		switch {
+	deepSeek, mistral := strings.HasPrefix(r.Model, "deepseek"), strings.HasPrefix(r.Model, "mistral")
+	if deepSeek && r.Format.Type == "json_schema" {
+		return errors.New("this response_format type is unavailable")
+	}
+	for i, m := range r.Messages {
+		switch text, err := x.readContent(m.Content); {
+		case err != nil:
+			return err
 		case m.Content == nil && len(m.ToolCalls) == 0:
 			return errors.New("content must be a string")
+		case deepSeek && r.Tools != nil && m.Role == modelapi.RoleAssistant && m.Reasoning == nil:
+			return errors.New("`reasoning_content` must be passed back")
+		case mistral && m.Role == modelapi.RoleUser && i > 0 && r.Messages[i-1].CallID != "":
+			return errors.New("the role user can't follow the role tool")
+		case mistral && m.Role == modelapi.RoleTool && len(m.CallID) != 9:
+			return errors.New("the id of a call must have 9 characters")
 		case m.Role == modelapi.RoleTool:
-			x.addResult(m.CallID, *m.Content, false)
+			x.addResult(m.CallID, text, false)
 		case m.Content != nil:
-			x.addText(m.Role, *m.Content)
+			x.addText(m.Role, text)
 		}
 		for _, c := range m.ToolCalls {
 			if c.Type != "function" || c.ID == "" || len(c.ID) > 40 {
@@ -90,7 +107,8 @@ func parseOpenAI(x *exchange) error {
 			x.addCall(c.ID, c.Function.Name, c.Function.Arguments)
 		}
 	}
-	return errors.Join(x.addFunctionTools(r.Tools), x.chooseTools(r.ToolChoice))
+	return errors.Join(x.addFunctionTools(r.Tools), x.chooseTools(r.ToolChoice),
+		x.setFormat(r.Format.Schema))
 }
 
 func streamOpenAI(s *replyStream) {
@@ -130,6 +148,7 @@ func parseOllama(x *exchange) error {
 		Messages []struct {
 			Role              modelapi.Role
 			Content, Thinking string
+			Images            [][]byte
 			ToolName          string `json:"tool_name"`
 			ToolCalls         []struct {
 				Function struct {
@@ -138,10 +157,11 @@ func parseOllama(x *exchange) error {
 				}
 			} `json:"tool_calls"`
 		}
-		Tools         []functionTool
-		Options       object
-		Think, Format any
-		KeepAlive     any `json:"keep_alive"`
+		Tools           []functionTool
+		Options         object
+		Think, Format   any
+		Truncate, Shift bool
+		KeepAlive       any `json:"keep_alive"`
 	}
 	if err := x.decode(&r); err != nil {
 		return err
@@ -150,6 +170,11 @@ func parseOllama(x *exchange) error {
 		return errNoStream
 	}
 	for _, m := range r.Messages { // names stand in for ids
+		for _, image := range m.Images {
+			if err := x.addFile("", http.DetectContentType(image), image, false); err != nil {
+				return err
+			}
+		}
 		if m.Role == modelapi.RoleTool {
 			x.addResult(m.ToolName, m.Content, false)
 		} else {
@@ -158,6 +183,9 @@ func parseOllama(x *exchange) error {
 		for _, c := range m.ToolCalls {
 			x.addCall(c.Function.Name, c.Function.Name, encode(c.Function.Arguments))
 		}
+	}
+	if r.Format != nil { // its grammar leaves no way to call a tool
+		x.Schema, r.Tools = encode(r.Format), nil
 	}
 	return x.addFunctionTools(r.Tools)
 }

@@ -30,6 +30,7 @@ func parseResponses(x *exchange) error {
 		}
 		Temperature float64
 		Reasoning   object
+		Text        struct{ Format outputFormat }
 		ToolChoice  any  `json:"tool_choice"`
 		MaxTokens   *int `json:"max_output_tokens"`
 	}
@@ -46,9 +47,11 @@ func parseResponses(x *exchange) error {
 	}
 	reasoned := false
 	for _, item := range r.Input {
-		switch {
-		case item.Type == "" || item.Type == "message":
-			x.addText(item.Role, itemText(item.Content))
+		switch text, err := x.readContent(item.Content); {
+		case err != nil:
+			return err
+		case item.Type == "message" || item.Type == "" && item.Role != modelapi.RoleAssistant:
+			x.addText(item.Role, text)
 		case item.Type == "reasoning" && item.Summary != nil && item.Encrypted == Signature:
 			reasoned = true
 		case item.Type == "function_call" && (reasoned || !strings.HasSuffix(item.ID, afterReasoning)):
@@ -66,17 +69,7 @@ func parseResponses(x *exchange) error {
 			return err
 		}
 	}
-	return x.chooseTools(r.ToolChoice)
-}
-
-func itemText(content any) string {
-	text, _ := content.(string)
-	parts, _ := content.([]any)
-	for _, part := range parts {
-		o, _ := part.(object)
-		text += fmt.Sprint(o["text"])
-	}
-	return text
+	return errors.Join(x.chooseTools(r.ToolChoice), x.setFormat(r.Text.Format))
 }
 
 // responseWriter numbers the events and collects the items of a response.

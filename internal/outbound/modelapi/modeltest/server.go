@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ type Server struct {
 
 	mu         sync.Mutex
 	dimensions int
+	context    int
 	failures   []Failure
 	requests   []Request
 	hook       func(Request) *Failure
@@ -44,6 +46,9 @@ type Request struct {
 	// request forbids calls.
 	Messages []modelapi.Message
 	Tools    []string
+	Schema   string // that the answer must match, as JSON
+	Header   http.Header
+	Query    url.Values
 	Body     string
 }
 
@@ -125,6 +130,8 @@ type exchange struct {
 	Request
 	w http.ResponseWriter
 	r *http.Request
+
+	files []modelapi.File // of the message that is being read
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
@@ -132,7 +139,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // the client is gone
 	}
-	x := &exchange{Request: Request{Body: string(body)}, w: w, r: r}
+	x := &exchange{Request: Request{Body: string(body), Header: r.Header, Query: r.URL.Query()},
+		w: w, r: r}
 	handle := s.route(x)
 	switch {
 	case handle == nil || r.Method != http.MethodPost:
@@ -158,6 +166,7 @@ func (s *Server) route(x *exchange) func(*exchange) error {
 	}{
 		"/v1/embeddings":     {modelapi.OpenAI, s.embedOpenAI},
 		"/api/embed":         {modelapi.Ollama, s.embedOllama},
+		"/api/show":          {modelapi.Ollama, showOllama},
 		"batchEmbedContents": {modelapi.Gemini, s.embedGemini},
 
 		"/v1/chat/completions":  {modelapi.OpenAI, s.chat(parseOpenAI, streamOpenAI)},
@@ -197,7 +206,7 @@ func (x *exchange) key() string {
 	case modelapi.Gemini:
 		return x.r.Header.Get("X-Goog-Api-Key")
 	}
-	return bearer
+	return cmp.Or(bearer, x.r.Header.Get("Api-Key")) // the latter is Azure's
 }
 
 func (x *exchange) refuseKey() {

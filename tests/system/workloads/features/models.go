@@ -134,7 +134,7 @@ func (c *cappedModel) spend() {
 	}
 	c.since = c.root.env.Now()
 	c.root.exec("CREATE MODEL @_capped WITH (api = 'openai', url = '%s/v1', name = 'n', "+
-		"dimensions = 2, daily_tokens = 1000)", c.origin)
+		"dimensions = 2, daily_tokens = 1000, query = 'api-version=1')", c.origin)
 	c.root.exec("GRANT EXECUTE ON MODEL @_capped TO user")
 	c.user.exec(cappedCall)
 	c.root.exec("ALTER MODEL @_capped SET (daily_tokens = 2)")
@@ -144,6 +144,7 @@ func (c *cappedModel) check() {
 	if c.since.IsZero() {
 		return
 	}
+	c.root.shows("api-version=1", "SHOW MODELS")
 	c.user.expect(2, "SELECT SUM(input_tokens) DIV SUM(calls) FROM system.model_usage")
 	const skew = 10 * time.Minute // the cap starts over at midnight, by each node's clock
 	if c.since.Add(-skew).UTC().YearDay() == c.root.env.Now().Add(skew).UTC().YearDay() {
