@@ -590,11 +590,9 @@ smoke-browser: build console/node_modules ## open the console's pages in Chromiu
 	cd console && KALAM_TEST_BINARIES=$(abspath $(BIN)) node ../sdk/typescript/test/run.mjs test/pages.test.mjs
 
 .PHONY: real-model
-real-model: build ## search by meaning with all-MiniLM-L6-v2, which it downloads (needs Python 3.11 with venv)
-	@.ci/cached real-model 'command -v python3; python3 -VV; cat tests/clients/realmodel/requirements.txt' \
-	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --disable-pip-version-check -r tests/clients/realmodel/requirements.txt'
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_MODEL_PYTHON=$(CURDIR)/.cache/real-model/bin/python \
-	    go test -count=1 -v ./tests/clients/realmodel
+real-model: build $(GOTESTSUM) ## run the assistant template with llama.cpp, Ollama and small models, which it downloads (needs micromamba, and Python with venv)
+	@.ci/cached real-model 'cat tests/clients/realmodel/install' 'tests/clients/realmodel/install "$$OUT"'
+	@KALAM_TEST_MODELS=$(CURDIR)/.cache/real-model $(call gotest,$@,testname) -count=1 ./tests/clients/realmodel
 
 SITE_TOOLS := .cache/site/bin
 .PHONY: site

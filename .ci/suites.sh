@@ -24,7 +24,8 @@ required_programs() {
     official) echo cargo ;;
     native-packages) echo xz ;;
     lint-clients | recovery) echo python3 npm ;;
-    python | smoke-python | smoke-mysql | site | real-model | mysql-suites) echo python3 ;;
+    python | smoke-python | smoke-mysql | site | mysql-suites) echo python3 ;;
+    real-model) echo python3 micromamba ;;
     sdk | smoke-typescript | duckdb | emulators | verify-uploads) echo node npm ;;
     test-console | smoke-browser | example | providers | nextjs | test-six-nodes) echo node npm chromium ;;
     esac

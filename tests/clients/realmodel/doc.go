@@ -1,3 +1,3 @@
-// Package realmodel tests embedding columns with all-MiniLM-L6-v2, which serve.py downloads and
-// serves. Run it with make real-model.
+// Package realmodel tests the assistant template and embedding columns with llama.cpp, Ollama and
+// two small models. Run it with make real-model, which downloads them.
 package realmodel

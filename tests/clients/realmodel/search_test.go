@@ -1,17 +1,10 @@
 package realmodel_test
 
 import (
-	"bufio"
-	"os"
-	"os/exec"
 	"strings"
-	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
-
-func TestMain(m *testing.M) { testkit.Main(m) }
 
 var notes = strings.Split(`The dentist appointment is on Tuesday at nine
 I am allergic to peanuts and shellfish
@@ -56,64 +49,27 @@ var questions = map[string]string{
 	"astronomy":                         "telescope",
 }
 
-// serveModel starts serve.py, and returns its address.
-func serveModel(t *testing.T) string {
-	python := os.Getenv("KALAM_TEST_MODEL_PYTHON")
-	if python == "" {
-		t.Skip("it downloads a model; run make real-model")
-	}
-	cmd := exec.CommandContext(t.Context(), python, "serve.py")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { t.Log("serve.py ended:", cmd.Wait()) })
-	address, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		t.Fatal("serve.py did not start:", err)
-	}
-	return strings.TrimSpace(address)
-}
-
-func TestSearchByMeaning(t *testing.T) {
-	address := serveModel(t)
-	s := testkit.Start(t, "KALAMDB_FLOWS_HOSTS="+address)
-	run := func(c *blackbox.Client, sql string, params ...any) [][]string {
-		t.Helper()
-		res, err := c.SQL(t.Context(), sql, params...)
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		return res.Strings()
-	}
-	root, ana := s.Root(), s.User(t, "ana")
-	run(root, "CREATE MODEL mini WITH (api = 'openai', url = $1, name = 'all-MiniLM-L6-v2', dimensions = 384)",
-		"http://"+address+"/v1")
-	run(root, "GRANT EXECUTE ON MODEL mini TO user")
-	run(root, "CREATE NAMESPACE app")
-	run(root, "CREATE USER TABLE app.notes (id INT PRIMARY KEY, body TEXT, e EMBEDDING(384) EMBED body USING mini)")
-	run(root, "CREATE VECTOR INDEX by_meaning ON app.notes (e)")
+func searchesByMeaning(a *assistant) {
+	testkit.Must(a, a.root, `GRANT EXECUTE ON MODEL embedder TO user;
+		CREATE USER TABLE app.pages (id INT PRIMARY KEY, body TEXT, e EMBEDDING(384) EMBED body USING embedder);
+		CREATE VECTOR INDEX by_e ON app.pages (e)`)
+	defer testkit.Must(a, a.root, "REVOKE EXECUTE ON MODEL embedder FROM user")
 	expectAnswer := func(question, word string) {
-		t.Helper()
-		testkit.Eventually(t, "all vectors", func() bool {
-			return run(ana, "SELECT COUNT(*) FROM app.notes WHERE e IS NULL")[0][0] == "0"
-		})
-		found := run(ana, "SELECT body FROM app.notes WHERE e IS NOT NULL "+
-			"ORDER BY COSINE_DISTANCE(e, EMBED('mini', $1)) LIMIT 1", question)[0][0]
+		a.Helper()
+		a.await("SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM app.pages WHERE id >= 0 AND e IS NULL)")
+		found := a.sql("SELECT body FROM app.pages WHERE e IS NOT NULL "+
+			"ORDER BY COSINE_DISTANCE(e, EMBED('embedder', $1)) LIMIT 1", question)
 		if !strings.Contains(found, word) {
-			t.Errorf("%q finds %q", question, found)
+			a.Errorf("%q finds %q", question, found)
 		}
 	}
+	a.sql("INSERT INTO app.pages (id, body) VALUES (-1, $1)", questionOf(520)) // it fails its batch
 	for id, note := range notes {
-		run(ana, "INSERT INTO app.notes (id, body) VALUES ($1, $2)", id, note)
+		a.sql("INSERT INTO app.pages (id, body) VALUES ($1, $2)", id, note)
 	}
 	for question, word := range questions {
 		expectAnswer(question, word)
 	}
-	run(ana, "UPDATE app.notes SET body = 'The volcano erupted last night' WHERE id = 0")
+	a.sql("UPDATE app.pages SET body = 'The volcano erupted last night' WHERE id = 0")
 	expectAnswer("lava and ash", "volcano")
 }
