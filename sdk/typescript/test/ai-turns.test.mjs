@@ -42,6 +42,32 @@ test("the turns of an AI SDK chat", async (t) => {
     assert.deepEqual([runs.length, await tab.stored(), a.calls], [1, ["q", "done"], []]);
   });
 
+  for (const approved of [true, false]) {
+    await t.test(`does not ask again after a reload, if the call was ${approved ? "approved" : "denied"}`, async (t) => {
+      const { a, tab } = await awaitingApproval(t, server);
+      let output;
+      const generate = () => new ReadableStream({ start: (controller) => void (output = controller) });
+      const slow = app(t, server, { user: a.user, generate });
+      await decide(slow.device({ ...automatic, messages: plain(tab.chat.messages) }), approved);
+      (await until(() => output, "the next turn")).enqueue({ type: "data-progress", data: 1 });
+
+      const watching = slow.device({ ...automatic, watch: true });
+      const page = slow.device({ ...automatic, messages: await tab.transport.loadMessages("c"), onToolCall: assert.fail });
+      const resumed = page.chat.resumeStream();
+      await until(() => [page, watching].every(({ chat }) => chat.messages[1]?.parts.at(-1)?.data), "the replay");
+      assert.deepEqual(states(watching.chat.messages), ["approval-responded"]);
+      assert.deepEqual(states(page.chat.messages), [approved ? "input-streaming" : "output-denied"]);
+
+      const result = approved ? "output-available" : "output-denied";
+      output.enqueue({ type: `tool-${result}`, toolCallId: "p", output: "paid" });
+      output.close();
+      await resumed;
+      const [shown] = toolParts(page.chat.messages);
+      assert.deepEqual([shown.state, shown.input, page.chat.error], [result, { city: "Oslo" }, undefined]);
+      assert.equal(toolParts(await page.transport.loadMessages("c"))[0].approval.approved, approved);
+    });
+  }
+
   await t.test("refuses an approval that was delayed for two turns", async (t) => {
     let delay, release;
     const routeClient = { async fetch(url, init) {

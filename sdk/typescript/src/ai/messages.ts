@@ -106,9 +106,13 @@ export function chunksOf(part: Part, index: number): UIMessageChunk[] {
   // tool-input-available would call onToolCall, and so run the tool a second time.
   const chunks: UIMessageChunk[] = [{ type: "tool-input-start", ...call },
     { type: "tool-input-delta", toolCallId, inputTextDelta: JSON.stringify(part.input) ?? "" }];
-  if (part.approval) chunks.push({ type: "tool-approval-request", toolCallId, approvalId: part.approval.id });
+  // AI SDK 6 has no chunk for a decision, so an approved call would ask again until its result arrives.
+  const approved = part.approval?.approved;
+  if (part.approval && !approved) chunks.push({ type: "tool-approval-request", toolCallId, approvalId: part.approval.id });
   if (part.state === "output-available") chunks.push({ type: "tool-output-available", toolCallId, output: part.output });
   if (part.state === "output-error") chunks.push({ type: "tool-output-error", toolCallId, errorText: part.errorText });
-  if (part.state === "output-denied") chunks.push({ type: "tool-output-denied", toolCallId });
+  if (part.state === "output-denied" || (part.state === "approval-responded" && !approved)) {
+    chunks.push({ type: "tool-output-denied", toolCallId });
+  }
   return chunks;
 }
