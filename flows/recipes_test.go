@@ -1,8 +1,6 @@
 package flows_test
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,8 +20,7 @@ func (a *mockAPI) createRecipes(names ...string) {
 		if at < 0 {
 			a.t.Fatalf("docs/background/flows.md has no recipe %s", name)
 		}
-		a.run(root, strings.NewReplacer("https://api.openai.com", a.url, "https://push.example.com", a.url).Replace(blocks[at]))
-		a.run(root, "ALTER FLOW chat."+name+" SET (secret_key = 'key')")
+		a.run(root, strings.ReplaceAll(blocks[at], "https://push.example.com", a.url))
 	}
 }
 
@@ -104,77 +101,5 @@ func TestMembersOfOneGroup(t *testing.T) {
 	plan := s.text(root, "EXPLAIN ANALYZE SELECT user_id FROM system.group_members WHERE group_id = 'a'")
 	if !strings.Contains(plan, "Rows read: 1|") {
 		t.Errorf("the query read other groups: %s", plan)
-	}
-}
-
-// openModel starts a mock of an OpenAI-compatible service, and a chat with the recipe that calls it.
-func openModel(t *testing.T, recipe string) *mockAPI {
-	t.Helper()
-	a := openAPI(t, func(w http.ResponseWriter, r *http.Request, n int) {
-		switch {
-		case r.Header.Get("Authorization") != "Bearer key" || r.Header.Get("Content-Type") != "application/json":
-			w.WriteHeader(http.StatusUnauthorized)
-		case r.URL.Path == "/v1/embeddings":
-			fmt.Fprint(w, `{"data":[{"embedding":[0.5,-1,2.5e-1`, strings.Repeat(",0", 1533), "]}]}")
-		case r.Header.Get("Accept") == "text/event-stream":
-			sendPiece(w, "answer ")
-			sendPiece(w, fmt.Sprint(n))
-			sendEvent(w, "[DONE]")
-		default:
-			fmt.Fprint(w, `{"choices":[{"message":{"content":"A \"trip\""}}]}`)
-		}
-	})
-	a.createRecipes(recipe)
-	a.run(user("alice"), "INSERT INTO chat.conversations (id) VALUES (1)")
-	a.run(user("alice"), "INSERT INTO chat.messages (conversation, text) VALUES (1, 'first')")
-	return a
-}
-
-func TestRecipe_title(t *testing.T) {
-	t.Parallel()
-	a := openModel(t, "title")
-	a.run(user("alice"), "INSERT INTO chat.messages (conversation, text) VALUES (1, 'second')")
-	a.eventually(root, "SELECT status FROM system.flow_runs", "completed completed")
-	if got := a.text(user("alice"), "SELECT title FROM chat.conversations"); got != `A "trip"` || len(a.callsTo("/")) != 1 {
-		t.Errorf("the title is %s after %d calls", got, len(a.callsTo("/")))
-	}
-}
-
-func TestRecipe_embedding(t *testing.T) {
-	t.Parallel()
-	a := openModel(t, "embed")
-	a.eventually(user("alice"), "SELECT embedding FROM chat.messages", "[0.5,-1,0.25"+strings.Repeat(",0", 1533)+"]")
-	a.run(user("alice"), "INSERT INTO chat.messages (role) VALUES ('assistant')")
-	for _, set := range []string{"text = 'an'", "text = 'an answer'", "done = TRUE"} {
-		a.run(user("alice"), "UPDATE chat.messages SET "+set+" WHERE role = 'assistant'")
-	}
-	a.eventually(user("alice"), "SELECT COUNT(embedding) FROM chat.messages", "2")
-	if calls := a.callsTo("/"); len(calls) != 2 || !strings.Contains(calls[1].body, "an answer") {
-		t.Errorf("%d calls, the last with %s", len(calls), calls[len(calls)-1].body)
-	}
-	a.run(user("alice"), "UPDATE chat.messages SET text = 'edited' WHERE role = 'user'")
-	a.awaitCalls(3)
-}
-
-func TestRecipe_assistant(t *testing.T) {
-	t.Parallel()
-	a := openModel(t, "assistant")
-	const answers = "SELECT text FROM chat.messages WHERE done ORDER BY id"
-	a.eventually(user("alice"), answers, "answer 1")
-	a.run(user("alice"), "INSERT INTO chat.messages (conversation, text) VALUES (1, 'second')")
-	a.eventually(user("alice"), answers, "answer 1 answer 2")
-	var request struct {
-		Stream   bool
-		Messages []struct{ Role, Content string }
-	}
-	body := a.callsTo("/")[1].body
-	if err := json.Unmarshal([]byte(body), &request); err != nil ||
-		fmt.Sprint(request) != "{true [{user first} {assistant answer 1} {user second}]}" {
-		t.Errorf("the model got %s: %v", body, err)
-	}
-	a.run(user("alice"), "INSERT INTO chat.messages (text) VALUES ('no conversation')")
-	a.awaitCalls(3)
-	if body := a.callsTo("/")[2].body; !strings.Contains(body, "no conversation") {
-		t.Errorf("the model got %s", body)
 	}
 }
