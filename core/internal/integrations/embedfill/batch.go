@@ -3,9 +3,7 @@ package embedfill
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -15,20 +13,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
-const (
-	batchSize = 64
-	// maxTextFailures is how often a text may fail while the model works, before it is refused.
-	maxTextFailures = 12
-	// probeText shows whether a model works at all.
-	probeText = "test"
-)
+const batchSize = 64
 
-// textBackoff spreads those attempts over more than five hours.
+// textBackoff spreads the attempts at a failing text over more than five hours.
 var textBackoff = retry.Backoff{Min: 10 * time.Second, Max: 2 * time.Hour}
 
 // server is who calls the model. Whoever declared the column had the right to.
@@ -42,7 +33,7 @@ type batchItem struct {
 	vector value.Value // NULL until the model has returned it
 }
 
-// step looks for rows, and fills one batch. It reports whether another step may find work at once.
+// step looks for rows, and sends one batch. It reports whether another step may find work at once.
 func (c *column) step(ctx context.Context) (progressed bool, err error) {
 	if !c.started {
 		if err := c.start(ctx); err != nil {
@@ -53,8 +44,11 @@ func (c *column) step(ctx context.Context) (progressed bool, err error) {
 		return false, err
 	}
 	due, found := c.dueQueues(ctx)
+	next := slices.IndexFunc(c.retries, func(b retryBatch) bool {
+		return !c.now().Before(b.due) && !(hasOneOwner(b.items) && b.items[0].queue.retrying)
+	})
 	m := c.modelState()
-	if len(due) == 0 || c.now().Before(m.until) {
+	if len(due) == 0 && next < 0 || c.now().Before(m.until) {
 		return progressed || found, nil
 	}
 	h, err := c.openModel(ctx)
@@ -65,34 +59,44 @@ func (c *column) step(ctx context.Context) (progressed bool, err error) {
 	if !h.Matches(c.definition().Embed) || h.CanFill(c.definition()) != nil {
 		return false, c.errOtherModel()
 	}
-	var batch []*batchItem
+	if c.retried = next >= 0 && (len(due) == 0 || !c.retried); c.retried {
+		c.send(ctx, h, c.unchanged(ctx, c.retries[next].items), true)
+		c.retries = slices.Delete(c.retries, next, next+1)
+		return true, nil
+	}
+	var batch, held []*batchItem
 	for _, q := range due {
-		items, err := c.takeDue(ctx, h, q, batchSize/len(due))
+		items, err := c.takeDue(ctx, h, q, m.maxTexts/len(due))
 		if err != nil {
 			c.pauseOwner(ctx, q, err)
 		}
-		batch = append(batch, items...)
+		for _, item := range items {
+			switch {
+			case !item.vector.IsNull():
+				held = append(held, item)
+			case item.row.failures > 0: // it must not fail another batch
+				c.queueRetry(len(c.retries), time.Time{}, item)
+			default:
+				batch = append(batch, item)
+			}
+		}
 	}
-	unknown := slices.DeleteFunc(slices.Clone(batch), func(item *batchItem) bool {
-		return !item.vector.IsNull()
-	})
-	if failure := c.embed(ctx, h, unknown); failure != nil && ctx.Err() == nil {
-		c.pauseModel(ctx, h.Fault(failure), failure.RetryAfter)
-	}
-	c.storeAll(ctx, batch)
+	c.send(ctx, h, batch, false)
+	c.storeAll(ctx, held)
 	return true, nil
 }
 
-// dueQueues finds pending rows, and returns up to batchSize queues that have due ones. The random
+// dueQueues finds pending rows, and returns the queues with due ones for a batch. The random
 // order of the map gives each owner the same chance.
 func (c *column) dueQueues(ctx context.Context) (due []*ownerQueue, progressed bool) {
-	layout, now := c.Tables.DB.Layout(), c.now()
+	layout, now, limit := c.Tables.DB.Layout(), c.now(), c.modelState().maxTexts
 	for owner, q := range c.owners {
 		if c.table.ShardIn(layout, owner) != c.key.shard { // the new shard scans its rows
+			clear(q.pending)
 			delete(c.owners, owner)
 			continue
 		}
-		if now.Before(q.until) {
+		if q.sending || now.Before(q.until) {
 			continue
 		}
 		found, err := c.findRows(ctx, q)
@@ -105,12 +109,12 @@ func (c *column) dueQueues(ctx context.Context) (due []*ownerQueue, progressed b
 			delete(c.owners, owner)
 		}
 		for _, p := range q.pending {
-			if !now.Before(p.due) {
+			if !p.batched && !now.Before(p.due) {
 				due = append(due, q)
 				break
 			}
 		}
-		if len(due) == batchSize {
+		if len(due) == limit {
 			break
 		}
 	}
@@ -155,8 +159,10 @@ func (c *column) pauseOwner(ctx context.Context, q *ownerQueue, err error) {
 
 // retryTime returns when to repeat a refused charge. The wait is bounded, as limits can be raised.
 func (c *column) retryTime(err error) time.Time {
-	return c.now().Add(min(max(fault.From(err).RetryAfter, backoff.Min), backoff.Max))
+	return c.now().Add(boundedWait(fault.From(err).RetryAfter))
 }
+
+func boundedWait(d time.Duration) time.Duration { return min(max(d, backoff.Min), backoff.Max) }
 
 // reportRefusal is reportError, but does not log that a limit was reached.
 func (c *column) reportRefusal(ctx context.Context, err error) {
@@ -177,7 +183,7 @@ func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, li
 	}
 	var due []*pendingRow
 	for _, p := range q.pending {
-		if !c.now().Before(p.due) {
+		if !p.batched && !c.now().Before(p.due) {
 			due = append(due, p)
 		}
 	}
@@ -223,97 +229,31 @@ func (c *column) forgetDropped(q *ownerQueue) (dropped bool, err error) {
 	return true, nil
 }
 
-// unchanged returns the items whose rows still have their texts. A text that was edited, deleted
-// or erased during an earlier request must not be sent any more.
+// unchanged reads the texts of a retry again. It leaves out those that were edited, deleted or
+// erased since the earlier request, which must not be sent any more.
 func (c *column) unchanged(ctx context.Context, items []*batchItem) []*batchItem {
 	keys := make(map[*ownerQueue][][]byte)
 	for _, item := range items {
-		keys[item.queue] = append(keys[item.queue], item.row.pk)
+		if item.row.batched = false; item.queue.pending[string(item.row.pk)] == item.row {
+			keys[item.queue] = append(keys[item.queue], item.row.pk)
+		}
 	}
 	v := c.Tables.DB.View()
 	defer v.Release()
-	current := make(map[*pendingRow]bool)
+	texts := make(map[*pendingRow]string)
 	for q := range keys {
 		dropped, err := c.forgetDropped(q)
 		if !dropped && err == nil {
-			err = c.reload(ctx, v, q, keys[q], func(p *pendingRow, _ *unfilledRow) { current[p] = true })
+			err = c.reload(ctx, v, q, keys[q], func(p *pendingRow, r *unfilledRow) { texts[p] = r.text })
 		}
 		if err != nil {
 			c.pauseOwner(ctx, q, err)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(items), func(item *batchItem) bool {
-		return !current[item.row]
+		item.text = texts[item.row]
+		return item.text == ""
 	})
-}
-
-// embed gets the vectors of items, or postpones or refuses single texts. It returns a failure that
-// is not due to the texts.
-//
-// A status does not show whether a text is to blame: some servers answer 500 to a long text, and
-// some 400 to everything. So a failure is followed by a probe, and only if that succeeds is the
-// batch halved to find the text.
-func (c *column) embed(ctx context.Context, h *model.Handle, items []*batchItem) *modelapi.Error {
-	if len(items) == 0 {
-		return nil
-	}
-	texts, payers := make([]string, len(items)), make([]session.Identity, len(items))
-	for i, item := range items {
-		texts[i], payers[i] = item.text, item.row.payer.identity()
-	}
-	if n := modelapi.BatchSize(texts); n < len(texts) { // so that a failure loses only one request
-		return c.embedBoth(ctx, h, items[:n], items[n:])
-	}
-	vectors, failure := c.call(ctx, h, texts, payers...)
-	if failure == nil {
-		for i, item := range items {
-			item.vector = vectors[i]
-		}
-		return nil
-	}
-	if failure.Status == http.StatusTooManyRequests || failure.RetryAfter > 0 {
-		return failure
-	}
-	if _, outage := c.call(ctx, h, []string{probeText}, server); outage != nil {
-		return outage
-	}
-	if half := len(items) / 2; half > 0 {
-		return c.embedBoth(ctx, h, items[:half], items[half:])
-	}
-	p, reason := items[0].row, fault.From(h.Fault(failure)).Message
-	if p.failures++; failure.BadInput || p.failures == maxTextFailures {
-		c.refuse(items[0], reason)
-	} else if p.failures > 1 { // the first failure is most likely chance
-		p.due = c.now().Add(textBackoff.Delay(p.failures - 1))
-		c.reportProblem("a text has failed, and will be tried again: " + reason)
-	}
-	return nil
-}
-
-func (c *column) embedBoth(
-	ctx context.Context, h *model.Handle, a, b []*batchItem,
-) *modelapi.Error {
-	if failure := c.embed(ctx, h, c.unchanged(ctx, a)); failure != nil {
-		return failure
-	}
-	return c.embed(ctx, h, c.unchanged(ctx, b))
-}
-
-// call makes one request. A success ends the model's outage, if it had one.
-func (c *column) call(
-	ctx context.Context, h *model.Handle, texts []string, payers ...session.Identity,
-) ([]value.Value, *modelapi.Error) {
-	vectors, err := h.EmbedFor(ctx, texts, payers)
-	if failure, ok := errors.AsType[*modelapi.Error](err); ok {
-		return nil, failure
-	} else if err != nil { // no tokens were reserved; the delay keeps the texts from being blamed
-		return nil, &modelapi.Error{Message: err.Error(), Err: err, Retryable: true,
-			RetryAfter: c.retryTime(err).Sub(c.now())}
-	}
-	if m := c.modelState(); m.failures > 0 {
-		m.pause, m.problem = pause{}, ""
-	}
-	return vectors, nil
 }
 
 // refuse leaves a row without a vector, until it is next written.

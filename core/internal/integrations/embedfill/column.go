@@ -48,6 +48,10 @@ type column struct {
 	idleAt    time.Time // when the shard last had nothing after the cursor
 	nextOwner []byte    // the key at which the scan looks for an owner; nil after its end
 	owners    map[ident.UserID]*ownerQueue
+
+	lastStep int64        // the value of Filler.steps
+	retries  []retryBatch // a pending row is in at most one
+	retried  bool         // the last batch was one of them
 }
 
 // ownerQueue is the work on one owner's rows.
@@ -64,6 +68,9 @@ type ownerQueue struct {
 	pending     map[string]*pendingRow // by primary key
 	skipped     skippedRows
 	heldVectors int // how many of them were given a vector to hold
+
+	// An owner may have one request with new texts running, and one retry.
+	sending, retrying bool
 }
 
 // pendingRow is a row that had a text and no vector when it was last read.
@@ -79,6 +86,8 @@ type pendingRow struct {
 	payer     payer     // set before each charge
 	refusedAt time.Time // when a charge last failed
 	charged   bool
+	batched   bool        // it is in a request or a retryBatch
+	throttled bool        // a request with it was told to wait
 	failures  int         // of the model
 	conflicts int         // failures to write the vector
 	vector    value.Value // NULL unless it could not be written yet

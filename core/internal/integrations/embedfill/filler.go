@@ -6,19 +6,23 @@
 //   - find.go finds the rows that have a text and no vector. It scans a new column once, and then
 //     follows the shard's journal, so writers don't have to report anything.
 //   - payer.go charges the writer of each text, and skipped.go passes over those who must wait.
-//   - batch.go sends texts that have stopped changing to the model, and handles its failures.
+//   - batch.go collects texts that have stopped changing.
+//   - request.go sends them to the model, and handles its failures.
 //   - store.go writes a vector if the row still has the text that was sent.
 //   - cursor.go stores how far the journal has been dealt with, which saves the next leader a scan.
 //
-// The package starts no goroutines. See docs/adr/0094-embedding-columns.md.
+// Each request has a goroutine, which ends before the periodic task returns.
+// See docs/adr/0094-embedding-columns.md.
 package embedfill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/maphash"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -30,6 +34,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -75,6 +80,10 @@ type Filler struct {
 	models   map[string]*modelState
 	cursors  map[ident.ShardID]*storedCursors
 
+	steps   int64
+	running int // requests that have yet to be received from ended
+	ended   chan *request
+
 	filled, refused int64
 	heldVectors     int // at least the number that pending rows hold
 }
@@ -85,6 +94,9 @@ type modelState struct {
 	changed   time.Time // of the definition that was last seen
 	problem   string
 	problemAt time.Time
+
+	requests []*request // running, oldest first
+	maxTexts int        // of a new batch; a failure halves it, and a success adds one
 }
 
 // pause delays work after failures.
@@ -101,7 +113,8 @@ func (p *pause) extend(now time.Time, atLeast time.Duration) {
 // New returns a Filler, which works when its Entry is scheduled.
 func New(deps Dependencies) *Filler {
 	f := &Filler{Dependencies: deps, seed: maphash.MakeSeed(), columns: make(map[columnKey]*column),
-		models: make(map[string]*modelState), cursors: make(map[ident.ShardID]*storedCursors)}
+		models: make(map[string]*modelState), cursors: make(map[ident.ShardID]*storedCursors),
+		ended: make(chan *request)}
 	if deps.CallsPerHour > 0 {
 		f.shares = ratelimit.New(max(deps.CallsPerHour/2, 1), time.Hour, f.now)
 	}
@@ -116,18 +129,28 @@ func (f *Filler) Entry() schedule.Entry {
 
 func (f *Filler) now() time.Time { return f.Tables.Clock.Time() }
 
-// run works until nothing more is due. In each round, every column gets one batch.
+// run works until nothing is due or running. The columns of a model take turns.
 func (f *Filler) run(ctx context.Context) error {
-	for busy := true; busy && ctx.Err() == nil; {
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() {
+		for cancel(); f.running > 0; {
+			f.finish(ctx, <-f.ended)
+		}
+	}()
+	byTurn := func(a, b *column) int { return cmp.Compare(a.lastStep, b.lastStep) }
+	for busy := true; (busy || f.running > 0) && ctx.Err() == nil; {
+		f.finishEnded(ctx, !busy)
 		busy = false
 		f.followCatalog()
 		if err := f.followModels(); err != nil {
 			return err
 		}
-		for _, c := range f.columns {
-			if f.now().Before(c.until) {
+		for _, c := range slices.SortedFunc(maps.Values(f.columns), byTurn) {
+			if f.now().Before(c.until) || !c.modelState().hasRoom() {
 				continue
 			}
+			f.steps++
+			c.lastStep = f.steps
 			progressed, err := c.step(ctx)
 			if err != nil {
 				c.extend(f.now(), 0)
@@ -140,6 +163,45 @@ func (f *Filler) run(ctx context.Context) error {
 		f.saveCursors(ctx)
 	}
 	return ctx.Err()
+}
+
+// send starts a request with as many items as fit. The others stay pending.
+func (c *column) send(ctx context.Context, h *model.Handle, items []*batchItem, isRetry bool) {
+	if len(items) == 0 {
+		return
+	}
+	r := &request{column: c, model: c.modelState(), handle: h, isRetry: isRetry, started: time.Now()}
+	for _, item := range items {
+		r.texts, r.payers = append(r.texts, item.text), append(r.payers, item.row.payer.identity())
+		r.throttled = r.throttled || item.row.throttled
+	}
+	n := modelapi.BatchSize(r.texts)
+	r.items, r.texts, r.payers = slices.Clone(items[:n]), r.texts[:n], r.payers[:n]
+	r.markRunning(true)
+	r.model.requests = append(r.model.requests, r)
+	c.running++
+	go func() {
+		r.run(ctx)
+		c.ended <- r
+	}()
+}
+
+// finishEnded finishes the requests that have ended. If idle, it first waits a while for one.
+func (f *Filler) finishEnded(ctx context.Context, idle bool) {
+	if idle {
+		select {
+		case r := <-f.ended:
+			f.finish(ctx, r)
+		case <-time.After(pollInterval):
+		}
+	}
+	for range f.running {
+		select {
+		case r := <-f.ended:
+			f.finish(ctx, r)
+		default:
+		}
+	}
 }
 
 // followCatalog updates the set of columns to the catalogue and to the shards that this node leads.
@@ -189,7 +251,7 @@ func (f *Filler) followModels() error {
 			return err
 		}
 		if !d.Changed.Equal(m.changed) {
-			*m = modelState{changed: d.Changed}
+			*m = modelState{changed: d.Changed, requests: m.requests, maxTexts: batchSize}
 		}
 	}
 	return nil
@@ -199,7 +261,7 @@ func (f *Filler) followModels() error {
 func (c *column) modelState() *modelState {
 	name := c.definition().Embed.Model
 	if c.models[name] == nil {
-		c.models[name] = new(modelState)
+		c.models[name] = &modelState{maxTexts: batchSize}
 	}
 	return c.models[name]
 }
