@@ -25,6 +25,7 @@ func TestEngine_indexHints(t *testing.T) {
 		}
 	}
 	newForms := []string{
+		"CREATE PROCEDURE app.recall() DO (SELECT try_embed('mini', 'a text') AS e)",
 		"CREATE VIEW app.w AS SELECT id FROM app.t USE INDEX FOR ORDER BY (PRIMARY)",
 		"CREATE PROCEDURE app.p() DO (DELETE FROM app.t x USE INDEX (typo) WHERE x.id = 1)",
 	}

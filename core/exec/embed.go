@@ -97,20 +97,23 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 // compute makes one request to each model.
 func (m *missingEmbeddings) compute(ctx context.Context, models *model.Service) error {
 	for keys := m.keys; len(keys) > 0; {
-		name := keys[0].Model
+		name, try, embed := keys[0].Model, keys[0].Try, models.Embed
+		if try {
+			embed = models.TryEmbed
+		}
 		var texts []string
 		keys = slices.DeleteFunc(keys, func(k result.EmbeddingKey) bool {
-			if k.Model == name {
+			if k.Model == name && k.Try == try {
 				texts = append(texts, k.Text)
 			}
-			return k.Model == name
+			return k.Model == name && k.Try == try
 		})
-		vectors, err := models.Embed(ctx, m.caller, name, texts)
+		vectors, err := embed(ctx, m.caller, name, texts)
 		if err != nil {
 			return err
 		}
 		for i, v := range vectors {
-			m.into[result.EmbeddingKey{Model: name, Text: texts[i]}] = v
+			m.into[result.EmbeddingKey{Model: name, Text: texts[i], Try: try}] = v
 		}
 	}
 	return nil

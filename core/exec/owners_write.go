@@ -104,7 +104,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	if err := r.x.Reader.Lead(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.checkStoredHints(ctx); err != nil {
+	if err := r.checkStoredSQL(ctx); err != nil {
 		return nil, err
 	}
 	var identified *command.Request

@@ -311,7 +311,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			if err := r.awaitOwnerJobs(ctx); err != nil {
 				return "", err
 			}
-			if err := r.checkStoredHints(ctx); err != nil {
+			if err := r.checkStoredSQL(ctx); err != nil {
 				return "", err
 			}
 			message, err := s.Change(ctx, c)

@@ -25,7 +25,8 @@ func (x *execution) requireEmbeddings() error {
 			return fault.New(fault.InvalidParameter,
 				"the first argument of EMBED is NULL; give the name of a model")
 		case !text.IsNull() && text.Str() != "":
-			keys = append(keys, result.EmbeddingKey{Model: model.Str(), Text: text.Str()})
+			keys = append(keys, result.EmbeddingKey{Model: model.Str(), Text: text.Str(),
+				Try: x.plan.embedTries[i/2]})
 		}
 	}
 	if err := x.Env.LoadGroupRole(); err != nil { // it may have the grant

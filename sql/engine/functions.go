@@ -69,6 +69,8 @@ var own = map[string][2]string{
 		"own token"},
 	"embed": {"model, text", "the embedding of a text, from a [named model](../data/models.md); " +
 		"NULL if the text is NULL or empty. The arguments must be literals or parameters"},
+	"try_embed": {"model, text", "like EMBED, but NULL if the model fails, takes more than 3 " +
+		"seconds, or a limit is reached"},
 	"file_url": {"file_id [, seconds]", "a signed path from which anyone can download a file, for " +
 		"an hour or the given time, at most seven days; NULL if an argument is NULL. Append &w=320 " +
 		"for a thumbnail"},

@@ -111,7 +111,7 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 				"select the file's id, and get its link with a separate SELECT on the same table").
 				At(0, x.text.Offset(call.Pos))
 		}
-		if call.Name == builtin.Embed {
+		if call.Name == builtin.Embed || call.Name == builtin.TryEmbed {
 			return nil, cannotLive("EMBED is not supported in a live query because each run would call "+
 				"the model; get the vector with SELECT EMBED(...), and pass it as a parameter").
 				At(0, x.text.Offset(call.Pos))

@@ -34,8 +34,9 @@ type plan struct {
 	outputs []expr.Eval
 	write   *dml.Plan
 
-	embedArgs []expr.Eval // see rel.Statement.EmbedArgs
-	asOf      []expr.Eval // by the number of the table; nil for the present
+	embedArgs  []expr.Eval // see rel.Statement.EmbedArgs
+	embedTries []bool
+	asOf       []expr.Eval // by the number of the table; nil for the present
 }
 
 // planKey identifies the statements that may share plans.
@@ -298,7 +299,7 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 		p.query, p.outputs = c.Query(st.Root, expr.FreeIn(st.Exprs()...)), c.CompileAll(st.Exprs())
 		p.redacted = c.RedactedPlan(st, p.query)
 	}
-	p.embedArgs = c.CompileAll(st.EmbedArgs)
+	p.embedArgs, p.embedTries = c.CompileAll(st.EmbedArgs), st.EmbedTries
 	for _, t := range st.Tables {
 		if t.AsOf != nil {
 			p.asOf = append(append(p.asOf, make([]expr.Eval, t.Number-len(p.asOf))...), c.Compile(t.AsOf))

@@ -3,7 +3,10 @@ package result
 import "github.com/kalamdb/kalamdb-go/commons/value"
 
 // EmbeddingKey is the arguments of a call of EMBED.
-type EmbeddingKey struct{ Model, Text string }
+type EmbeddingKey struct {
+	Model, Text string
+	Try         bool // the function is TRY_EMBED
+}
 
 // Embeddings has the values of EMBED. The query engine never waits for a model.
 type Embeddings interface {

@@ -37,6 +37,6 @@ func modelIsGone(name string) *fault.Error {
 // embedsWith reports whether a statement has an EMBED that names a model in a literal.
 func embedsWith(sql, model string) bool {
 	return slices.ContainsFunc(plan.Summarize(sql).Uses().Calls, func(c sqlsummary.Call) bool {
-		return c.Name == "embed" && strings.EqualFold(c.Literal, model)
+		return (c.Name == "embed" || c.Name == "try_embed") && strings.EqualFold(c.Literal, model)
 	})
 }

@@ -99,7 +99,7 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 	if c.Name == builtin.FileURL {
 		return b.fileURL(c, args, s)
 	}
-	if c.Name == builtin.Embed {
+	if c.Name == builtin.Embed || c.Name == builtin.TryEmbed {
 		return b.embed(c, args)
 	}
 	if c.Name == builtin.Snippet {

@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
@@ -21,6 +22,7 @@ func (b *binder) embed(c *syntax.Call, args []*expr.Expr) *expr.Expr {
 	e := b.builtin(c.Name, args...)
 	if b.Err() == nil {
 		b.out.EmbedArgs = append(b.out.EmbedArgs, e.Args[:2]...)
+		b.out.EmbedTries = append(b.out.EmbedTries, c.Name == builtin.TryEmbed)
 	}
 	return e
 }

@@ -38,6 +38,8 @@ type Statement struct {
 	SearchesFiles bool
 	// EmbedArgs has the model and the text of each call of EMBED.
 	EmbedArgs []*expr.Expr
+	// EmbedTries is true for those calls that are of TRY_EMBED.
+	EmbedTries []bool
 	// Params has the type that each parameter is compared with or assigned to, if any.
 	Params []expr.Type
 	// Culprit is the word that a binding error is about, if it has no position of its own.

@@ -22,6 +22,7 @@ const (
 
 	embedAttempts  = 3
 	attemptTimeout = 20 * time.Second
+	tryTimeout     = 3 * time.Second // of TRY_EMBED
 	// maxRetryWait is the longest Retry-After that a statement waits for. The client gets longer ones.
 	maxRetryWait = 5 * time.Second
 )
@@ -35,6 +36,35 @@ var errNoResponse = fmt.Errorf("no response within %s", attemptTimeout)
 func (s *Service) Embed(ctx context.Context, c Caller, name string, texts []string) (
 	[]value.Value, error,
 ) {
+	h, err := s.openEmbedder(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	return h.embedQueries(ctx, texts, embedAttempts)
+}
+
+// TryEmbed is Embed with one short attempt. If the model can be opened but gives no vectors, it
+// logs the reason and returns NULLs.
+func (s *Service) TryEmbed(ctx context.Context, c Caller, name string, texts []string) (
+	[]value.Value, error,
+) {
+	h, err := s.openEmbedder(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	brief, cancel := context.WithTimeout(ctx, tryTimeout)
+	defer cancel()
+	vectors, err := h.embedQueries(brief, texts, 1)
+	if err == nil || ctx.Err() != nil {
+		return vectors, err
+	}
+	if !fault.Is(err, fault.RateLimitExceeded) && !fault.Is(err, fault.PayloadTooLarge) { // no flood
+		s.deps.Logger.Warn("TRY_EMBED returns NULL", "model", h.Name, "error", err)
+	}
+	return slices.Repeat([]value.Value{value.NullValue}, len(texts)), nil
+}
+
+func (s *Service) openEmbedder(ctx context.Context, c Caller, name string) (*Handle, error) {
 	h, err := s.Open(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -43,6 +73,12 @@ func (s *Service) Embed(ctx context.Context, c Caller, name string, texts []stri
 		return nil, fault.New(fault.InvalidParameter, "model %s has no dimensions, so it can't embed; "+
 			"if it is a model for embeddings, a dba can run ALTER MODEL %[1]s SET (dimensions = n)", h.Name)
 	}
+	return h, nil
+}
+
+func (h *Handle) embedQueries(ctx context.Context, texts []string, attempts int) (
+	[]value.Value, error,
+) {
 	for _, text := range texts {
 		if len(text) > MaxTextBytes {
 			return nil, fault.New(fault.PayloadTooLarge, "the text of EMBED is longer than %d bytes; "+
@@ -60,7 +96,7 @@ func (s *Service) Embed(ctx context.Context, c Caller, name string, texts []stri
 			return vectors, err
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case !failure.Retryable || attempt == embedAttempts || failure.RetryAfter > maxRetryWait:
+		case !failure.Retryable || attempt == attempts || failure.RetryAfter > maxRetryWait:
 			return nil, h.Fault(failure)
 		}
 		wait := max(failure.RetryAfter, retry.Jitter(embedBackoff.Delay(attempt)))

@@ -126,6 +126,27 @@ func TestModel_definitions(t *testing.T) {
 	f.Fails(root, fault.NotFound, usesModel)
 }
 
+func TestTryEmbed(t *testing.T) {
+	t.Parallel()
+	f := open(t, engine.Options{Models: engine.ModelOptions{CallsPerHour: 5}})
+	const try = "SELECT COUNT(TRY_EMBED('mini', 'a text'))"
+	f.Fails(alice, fault.PermissionDenied, try)
+	f.Fails(root, fault.NotFound, "SELECT TRY_EMBED('other', 'a text')")
+	f.Run(root, "GRANT EXECUTE ON MODEL mini TO user")
+	f.Want(alice, "1", try)
+	f.provider.Fail(modeltest.Failure{Status: http.StatusServiceUnavailable})
+	f.Want(alice, "0 1", try+", COUNT(EMBED('mini', 'a text'))")
+	f.wantCalls(3)
+
+	f.Run(root, "CREATE VECTOR INDEX by_e ON app.notes (e)")
+	f.Run(alice, "INSERT INTO app.notes (id, e) VALUES (1, EMBED('mini', 'a text'))")
+	f.provider.OnRequest(func(modeltest.Request) *modeltest.Failure { <-t.Context().Done(); return nil })
+	const distance = "COSINE_DISTANCE(e, TRY_EMBED('mini', 'a text'))"
+	f.Want(alice, "", "SELECT id FROM app.notes WHERE "+distance+" < 1 ORDER BY "+distance+" LIMIT 1")
+	f.Want(alice, "0", try) // she has no calls left
+	f.wantCalls(2)
+}
+
 type lockedBuffer struct {
 	sync.Mutex
 	bytes.Buffer
