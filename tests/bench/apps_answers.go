@@ -94,7 +94,8 @@ func (s *appSite) assistantAnswers(ctx context.Context) error {
 		return err
 	}
 	cost, err := s.cost(ctx, 1, len(users), func(i int) error {
-		c, question := s.screens[i], s.in("", askSQL, map[string]any{"prompt": s.nextText()})
+		c, question := s.screens[i], s.in("", askSQL, map[string]any{
+			"prompt": s.nextText(), "chat_id": 1, "attachment": nil, "replaces": nil})
 		question.RequestID = fmt.Sprintf("%016x%016x", time.Now().UnixNano(), i)
 		if err := s.exec(ctx, c.chatUser, question); err != nil {
 			return err
@@ -107,7 +108,8 @@ func (s *appSite) assistantAnswers(ctx context.Context) error {
 
 // openAssistant gives a user ten earlier turns, and opens their screen.
 func (s *appSite) openAssistant(ctx context.Context, u chatUser) error {
-	const insert = "INSERT INTO turns (question, answer, state, cost) VALUES (?, ?, 'done', 1)"
+	const insert = "INSERT INTO turns (chat, question, answer, state, cost) " +
+		"VALUES (1, ?, ?, 'done', 1)"
 	err := s.exec(ctx, u, s.in("", openWalletSQL))
 	for i := 0; i < 10 && err == nil; i++ {
 		err = s.exec(ctx, u, s.in("", insert, s.nextText(), "Earlier: "+s.answer))
@@ -125,7 +127,9 @@ func (s *appSite) openAssistant(ctx context.Context, u chatUser) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.openScreen(ctx, u, liveQuery{mainQuery, "id", s.in("", turnsSQL, 100), nil},
+	_, err = s.openScreen(ctx, u, liveQuery{mainQuery, "id", s.in("", turnsSQL, 1), nil},
+		liveQuery{"chats", "id", s.in("", chatsSQL, 100), nil},
+		liveQuery{"title", "id", s.in("", chatTitleSQL, 1), nil},
 		liveQuery{"wallet", "id", s.in("", walletSQL), nil},
 		liveQuery{"notes", "id", s.in("", notesSQL), nil})
 	return err

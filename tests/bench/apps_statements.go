@@ -34,12 +34,14 @@ const (
 
 // The assistant's statements.
 const (
-	turnsSQL = "select `id`, `question`, `answer`, `state`, `cost`, `label`, `undone` " +
-		"from `turns` order by `id` desc limit ?"
+	turnsSQL = "select `id`, `chat`, `question`, `file`, `answer`, `parts`, `state`, `problem`, " +
+		"`stopping`, `cost`, `label`, `undone` from `turns` where `chat` = ? order by `id` asc"
+	chatsSQL      = "select * from `chats` order by `asked_at` desc limit ?"
+	chatTitleSQL  = "select * from `chats` where `id` = ?"
 	walletSQL     = "select `id`, `credits` from `wallet`"
 	notesSQL      = "select * from `notes`"
 	openWalletSQL = "CALL app.open_wallet()"
-	askSQL        = "CALL app.ask USING (?)"
+	askSQL        = "CALL app.send USING (?)"
 )
 
 // socketFeatures are those that the TypeScript client announces.

@@ -47,7 +47,8 @@ func with(sql string, pairs ...string) string { return strings.NewReplacer(pairs
 // kysely returns the calls that build a simple SELECT.
 func kysely(sql string) string {
 	calls := regexp.MustCompile(`^select (.*) from (\S+)`).ReplaceAllString(sql, "q.selectFrom($2).select([$1])")
-	return with(calls, "`", `"`, "select([*])", "selectAll()", "order by", ".orderBy(", " desc", `, "desc")`, "limit ?", ".limit(100)")
+	return with(calls, "`", `"`, "select([*])", "selectAll()", "order by", ".orderBy(", " desc", `, "desc")`, "limit ?", ".limit(100)",
+		" asc", `, "asc")`, "where", ".where(", "= ?", `, "=", chat)`)
 }
 
 func TestApps_sendTheBenchmarksStatements(t *testing.T) {
@@ -67,9 +68,12 @@ func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 			"useLive(receiptsOfOthers(group, me),", "saveReceipt(group, newest))", `("presence", { typing },`,
 		},
 
-		assistantSource + "App.tsx":      {kysely(walletSQL) + ")", with(openWalletSQL, "CALL", `call("`, "()", `", [])`)},
+		assistantSource + "App.tsx":      {with(openWalletSQL, "CALL", `call("`, "()", `", [])`)},
+		assistantSource + "Account.tsx":  {kysely(walletSQL) + ")"},
+		assistantSource + "Sidebar.tsx":  {kysely(chatsSQL) + ";"},
+		assistantSource + "Header.tsx":   {kysely(chatTitleSQL) + ","},
 		assistantSource + "Chat.tsx":     {kysely(turnsSQL) + ";"},
-		assistantSource + "Composer.tsx": {with(askSQL, "CALL", `call("`, "USING (?)", `", { prompt:`)},
+		assistantSource + "Composer.tsx": {with(askSQL, "CALL", `call("`, "USING (?)", `", { prompt, chat_id:`)},
 		assistantSource + "Notes.tsx":    {kysely(notesSQL) + ")"},
 
 		clientSource + "connection.ts": {`features: ["` + strings.Join(socketFeatures, `", "`) + `"]`},
@@ -99,7 +103,7 @@ func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 
 func TestApps_haveNoNewLiveQueries(t *testing.T) {
 	hook := regexp.MustCompile(`use(Live|List|Presence|Inbox|Profiles?)[<(]`)
-	for files, want := range map[string]int{chatSource + "*.ts*": 1, chatSource + "*/*.ts*": 10, assistantSource + "*.ts*": 3} {
+	for files, want := range map[string]int{chatSource + "*.ts*": 1, chatSource + "*/*.ts*": 10, assistantSource + "*.ts*": 5} {
 		if got := len(hook.FindAllString(mustReadSource(t, files), -1)); got != want {
 			t.Errorf("%s has %d live queries, want %d; update openChat or openAssistant if the main screen has changed", files, got, want)
 		}

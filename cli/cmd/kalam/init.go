@@ -42,7 +42,7 @@ func initCommand(started *bool) *cobra.Command {
 			"(default: the current directory). Existing files are never changed.\n\n" +
 			"With --template react, it writes a small typed app with sign-in and a shared group.\n" +
 			"With --template assistant, it writes a complete chat assistant: a schema and a React app\n" +
-			"with guests, streamed answers, memory, a tool and credits.",
+			"with guests, search, attachments, memory, tools and credits.",
 		Example: "  kalam init my-app\n  kalam init --template react my-app",
 		Args:    usageArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },

@@ -35,8 +35,10 @@ func (r Run) AppCosts() ([]AppCost, error) {
 		{"users_10", "active users in rooms of 10", "per core"},
 		{"activity_users", fmt.Sprint("active users in rooms of ", r.Members), "per core"},
 	} {
-		cost := AppCost{Label: c.label, Unit: c.unit,
-			Own: Number(l.get("apps_" + c.name)), Former: Number(l.get("apps_former_" + c.name))}
+		cost := AppCost{Label: c.label, Unit: c.unit, Own: Number(l.get("apps_" + c.name))}
+		if c.name != "assistant" { // which 0.4 can't run
+			cost.Former = Number(l.get("apps_former_" + c.name))
+		}
 		if c.name == "plain" {
 			cost.PocketBase = Number(l.get("apps_pocketbase"))
 		}

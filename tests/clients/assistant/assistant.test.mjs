@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { browser, noBrowser } from "../../../examples/chat/test/browser.mjs";
+import { noBrowser } from "../../../examples/chat/test/browser.mjs";
+import { phone } from "../../../examples/team-chat/test/page.mjs";
 import { createClient } from "../../../sdk/typescript/dist/index.js";
 import { freePort, password, Server, until } from "../../../sdk/typescript/test/server.mjs";
 import { Project } from "../templates/project.mjs";
+import { startBrowser } from "./page.mjs";
 import { apiKey, startProvider } from "./provider.mjs";
 
 test("the assistant template", { skip: noBrowser }, async (t) => {
@@ -15,6 +17,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     let passed = false;
     await t.test(name, async () => {
       await body();
+      assert.deepEqual(problems, []);
       passed = true;
     });
     assert.ok(passed, `stopped at: ${name}`);
@@ -28,7 +31,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   const edit = (path, from, to) => project.write(path, project.read(path).replaceAll(from, to));
   edit("kalamdb.toml", '"api.openai.com", "localhost:11434"', `"${provider.host}"`);
   for (const path of ["schema.sql", "migrations/0001_init.sql"]) edit(path, "https://api.openai.com", `http://${provider.host}`);
-  const open = await browser(t);
+  const { open, problems } = await startBrowser(t);
 
   await step("kalam dev says what is missing", async () => {
     async function fails(message) {
@@ -47,17 +50,17 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("with kalam dev, a saved prompt applies to the next answer", async () => {
     edit(".env", "sk-wrong-key", apiKey);
     const dev = await project.dev();
-    const page = await open(await dev.appUrl());
-    await page.sees("Credits: 100");
+    const guest = await open(await dev.appUrl());
+    await guest.hasCredits(100);
     assert.doesNotMatch(dev.output, /warning/i);
     dev.output = "";
     edit("schema.sql", "Be brief.", "Be kind.");
     await dev.prints(/answer/);
-    const call = await ask(page, "Hello");
+    const call = await ask(guest, "Hello");
     assert.match(call.body.messages[0].content, /Be kind/);
     call.finish("Welcome.");
-    await page.sees("Welcome.");
-    await page.send("Page.close");
+    await guest.sees("Welcome.");
+    await guest.page.close();
     await dev.stop();
   });
 
@@ -82,100 +85,293 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   // To save time, the first guest uses the development server while the app is built for the second.
   const built = project.run(0, "npm", "run", "build");
   built.catch(() => undefined); // it is awaited below
-  let ana = await open(appUrl);
-  async function ask(page, question) {
-    await until(() => page.run(() => !document.querySelector("[aria-busy=true]")), "the end of the last answer");
-    await page.type("Question", question);
-    await page.key("Enter");
-    return provider.nextCall();
+  const ana = await open(appUrl);
+  async function ask(user, question) {
+    await user.say(question);
+    const call = await provider.nextCall();
+    await user.shows("[aria-busy=true] .question", [question]);
+    return call;
   }
-  const textsOf = (page, selector) => page.run((s) => [...document.querySelectorAll(s)].map((e) => e.innerText), selector);
-  const hasCredits = (page, credits) => page.sees(`Credits: ${credits}\n`);
+  const noRows = (sql) => until(async () => (await server.rows(sql)).length === 0, `no rows for ${sql}`);
+  const tulips = "My sister loves <b>tulips</b>";
 
-  await step("an answer streams, and is charged by usage", async () => {
-    await hasCredits(ana, 100);
-    const call = await ask(ana, "My sister loves <b>tulips</b>");
+  await step("an answer streams, is charged by usage, and can't load or run anything", async () => {
+    await ana.hasCredits(100);
+    await ana.check("welcome");
+    const call = await ask(ana, tulips);
     call.send("Good to ");
     await ana.sees("Good to");
-    await hasCredits(ana, 95);
-    call.finish("**know**. ![x](/leak)", 1200);
-    await hasCredits(ana, 97);
-    await ana.sees("My sister loves <b>tulips</b>");
-    assert.deepEqual(await textsOf(ana, ".answer strong, .answer img"), ["know"]);
+    await ana.hasCredits(95);
+    call.finish("**know**. ![x](/leak) <img src=/leak> <script src=/leak></script> [more](javascript:fetch('/leak'))", 12_000);
+    await ana.hasCredits(97);
+    await ana.shows(".answer :is(strong, img, script, a)", ["know"]);
+    await ana.hasChats(tulips);
   });
 
   await step("after kill -9 in mid-answer, there is one note, one answer and one charge", async () => {
+    await ana.enter("New chat");
     const first = await ask(ana, "Remind me to buy milk");
-    assert.deepEqual(first.body.tools.map((tool) => tool.function.name), ["add_note"]);
-    first.addNotes(["Buy milk"], 400);
+    assert.deepEqual(first.texts, ["Remind me to buy milk"]);
+    assert.deepEqual(first.body.tools.map((tool) => tool.function.name), ["add_note", "list_notes", "delete_note"]);
+    first.send("One moment.");
+    first.use("add_note", ["Buy milk"], 4000);
     (await provider.nextCall()).send("The first try");
-    await ana.sees("The first try");
+    await ana.shows(".answer > *", ["One moment.", "Add note\nBuy milk\nDone", "The first try"]);
     await server.crash();
     const again = await provider.nextCall();
     assert.deepEqual(JSON.parse(again.texts.at(-1)), [{ title: "Buy milk" }]);
     again.send("It is on ");
     await ana.sees("It is on");
-    await ana.send("Page.close");
-    again.finish("your list.", 200);
-    ana = await open(appUrl, ana);
+    const address = ana.page.url();
+    await ana.page.goto("about:blank");
+    again.finish("your list.", 2000);
+    await ana.page.goto(address);
     await ana.sees("2 credits");
-    await hasCredits(ana, 95);
-    await ana.sees("Buy milk");
-    assert.deepEqual(await textsOf(ana, ".answer"), ["Good to know.", "It is on your list."]);
-    assert.deepEqual(await server.rows("SELECT title FROM app.*.notes"), [{ title: "Buy milk" }]);
+    await ana.hasCredits(95);
+    await ana.shows(".answer > *", ["One moment.", "Add note\nBuy milk\nDone", "It is on your list."]);
+    await ana.hasNotes("Buy milk");
     await ana.sees("1 note changed · Undo");
   });
 
-  await step("a failed answer is refunded", async () => {
+  await step("a call that is denied or stopped changes nothing", async () => {
+    const call = await ask(ana, "Delete that");
+    assert.match(JSON.stringify(call.body.messages), /add_note.*Buy milk/);
+    call.use("delete_note", ["Buy milk"]);
+    await ana.press("Deny");
+    (await provider.nextCall()).finish("I left it.");
+    await ana.shows(".tool small", ["Done", "Denied"]);
+    await ana.hasCredits(94);
+    (await ask(ana, "Try again")).use("delete_note", ["Buy milk"], 6000);
+    await ana.sees("Delete note?");
+    await ana.press("Stop");
+    await ana.sees("The answer was stopped.");
+    await ana.seesNo("Approve");
+    await ana.hasCredits(92);
+    await ana.hasNotes("Buy milk");
+  });
+
+  await step("an approval survives kill -9 and a reload, and its call can be undone", async () => {
+    (await ask(ana, "Really delete it")).use("delete_note", ["Buy milk"]);
+    await ana.sees("note: Buy milk");
+    await server.crash();
+    await ana.page.reload();
+    await ana.hasNotes("Buy milk");
+    await ana.press("Approve");
+    (await provider.nextCall()).finish("It is gone.");
+    await ana.hasNotes();
+    await ana.hasCredits(91);
+    await ana.shows(".changes", ["1 note changed · Undo", "1 note changed · Undo"]);
+    await ana.press("Undo");
+    await ana.hasNotes("Buy milk");
+    await ana.sees("Redo");
+    const call = await ask(ana, "What is left?");
+    assert.match(call.texts.join(" "), /It is gone.\s+\(The user has undone/);
+    call.use("list_notes", [undefined]);
+    (await provider.nextCall()).finish("Milk.");
+    await ana.page.getByText("List notes").click();
+    await ana.sees('"done": false');
+    await ana.hasCredits(90);
+  });
+
+  await step("stop ends the request, and the text so far is paid for", async () => {
+    await ana.enter("New chat");
+    const call = await ask(ana, "Tell a story");
+    call.send("Once upon a time. ".repeat(1200)); // over 5,000 tokens
+    await ana.sees("Once upon a time.");
+    await ana.press("Stop");
+    await until(() => call.response.closed, "the end of the request");
+    await ana.sees("The answer was stopped.");
+    await ana.sees("Once upon a time.");
+    await ana.hasCredits(88);
+  });
+
+  const code = 'const total = prices.reduce((sum, price) => sum + price, 0);\nconsole.log("Each pays", total / 4);';
+
+  await step("regenerate and edit replace turns, and refund nothing", async () => {
+    await ana.press("Regenerate");
+    const again = await provider.nextCall();
+    assert.deepEqual(again.texts, ["Tell a story"]);
+    again.finish("The end.");
+    await ana.shows(".answer", ["The end."]);
+    (await ask(ana, "Another one")).finish("No more.");
+    await ana.hasCredits(86);
+    await ana.press("Edit question", 0);
+    await ana.type("Edited question", "Split a bill in JavaScript");
+    await ana.check("edit");
+    await ana.press("Ask again");
+    const edited = await provider.nextCall();
+    assert.deepEqual(edited.texts, ["Split a bill in JavaScript"]);
+    edited.finish(`Add up the prices with \`reduce\`, and divide:\n\n~~~js\n${code}\n~~~`);
+    await ana.shows(".question", ["Split a bill in JavaScript"]);
+    await ana.hasChats("Split a bill in JavaScript", "Remind me to buy milk", tulips);
+    await ana.hasCredits(85);
+  });
+
+  await step("code is coloured, and can be copied", async () => {
+    await ana.shows(".hljs-keyword", ["const"]);
+    await ana.press("Copy code");
+    await until(async () => await ana.clipboard() === code, "the copied code");
+    await ana.press("Copy answer");
+    await until(async () => (await ana.clipboard()).startsWith("Add up the prices with `reduce`"), "the copied answer");
+  });
+
+  await step("a chat can be renamed, and found by its title, questions and answers", async () => {
+    await ana.press("Rename chat");
+    await ana.type("Title", "Dinner on Friday");
+    await ana.press("Save");
+    await ana.hasChats("Dinner on Friday", "Remind me to buy milk", tulips);
+    await ana.type("Search chats", "friday");
+    await ana.hasChats("Dinner on Friday");
+    await ana.type("Search chats", "tuli");
+    await ana.shows("nav small *:is(mark, b, img, script)", ["tulips"]);
+    await ana.check("search");
+    await ana.enter(tulips);
+    await ana.type("Search chats", '+story ("');
+    await ana.sees("Nothing found.");
+    await ana.type("Search chats", "divide");
+    await ana.enter("Dinner on Friday");
+  });
+
+  await step("the screen of the guide's picture is accessible, and fits a phone", async () => {
+    (await ask(ana, "Remind me to book a table")).use("add_note", ["Book a table for four"]);
+    (await provider.nextCall()).finish("It is on your list.");
+    (await ask(ana, "I have the milk already")).use("delete_note", ["Buy milk"]);
+    await ana.sees("Delete note?");
+    await ana.check("chat");
+    await ana.press("Approve");
+    (await provider.nextCall()).finish("Deleted.");
+    await ana.hasCredits(83);
+  });
+
+  await step("pictures and PDFs reach the model, and are deleted with their chat", async () => {
+    const picture = readFileSync(join(import.meta.dirname, "../../../examples/team-chat/scripts/dashboard.png"));
+    const pdf = Buffer.from("%PDF-1.4\n%%EOF\n");
+    const hasFile = (call, bytes) => assert.ok(JSON.stringify(call.body.messages.at(-1)).includes(bytes.toString("base64")));
+    await ana.enter("New chat");
+    await ana.attach("all.zip", "application/zip", pdf);
+    await ana.say("What is this?");
+    await ana.sees("Please attach a PNG");
+    await ana.attach("chart.png", "image/png", picture);
+    (await ask(ana, "What is this?")).finish("No idea.");
+    await ana.press("Regenerate");
+    const again = await provider.nextCall();
+    hasFile(again, picture);
+    again.finish("A chart.");
+    await ana.hasCredits(81);
+    await ana.page.waitForFunction(() => document.querySelector("img[alt='chart.png']")?.naturalWidth > 0);
+    await ana.attach("Résumé #1.pdf", "application/pdf", pdf);
+    const call = await ask(ana, "And this?");
+    hasFile(call, pdf);
+    call.finish("An empty document.");
+    await ana.hasCredits(80);
+    await ana.shows("a.file", ["Résumé #1.pdf"]);
+    await ana.check("files");
+    await ana.press("Delete chat");
+    await ana.press("Delete");
+    await ana.hasChats("Dinner on Friday", "Remind me to buy milk", tulips);
+    await noRows("SELECT id FROM app.*.user_files");
+  });
+
+  await step("a failed answer says why, and is refunded", async () => {
+    await ana.enter(tulips);
     const call = await ask(ana, "This one fails");
-    await hasCredits(ana, 90);
+    await ana.hasCredits(75);
     call.refuse();
-    await ana.sees("you got your credits back");
-    await hasCredits(ana, 95);
+    await ana.sees("The answer failed. You got your credits back.");
     assert.match(readFileSync(join(server.dir, "log"), "utf8"), /there is no such model/);
+    const next = await ask(ana, "This one is filtered");
+    assert.doesNotMatch(JSON.stringify(next.body), /This one fails/);
+    next.refuse(400, "content_filter", "the prompt was filtered");
+    await ana.sees("content filter refused this");
+    await ana.hasCredits(80);
   });
 
   await step("a question at the model's cap is refused and refunded", async () => {
     await server.sql("ALTER MODEL chat SET (daily_tokens = 1)");
-    await ana.type("Question", "One too many");
-    await ana.key("Enter");
+    await ana.say("One too many");
     await ana.sees("has reached its usage limit");
-    await hasCredits(ana, 95);
+    await ana.hasCredits(80);
     await server.sql("ALTER MODEL chat SET (daily_tokens = 5000000)");
   });
 
-  await step("an old turn is recalled by its meaning, until it is forgotten", async () => {
-    for (let i = 1; i <= 6; i++) {
-      (await ask(ana, `Small talk ${i}`)).finish(`Reply ${i}`);
-      await ana.sees(`Reply ${i}`);
-    }
-    await until(async () => (await server.rows("SELECT id FROM app.*.turns WHERE meaning IS NULL")).length === 0, "embeddings");
+  await step("another chat's turn is recalled by its meaning, and Forget leaves no copy", async () => {
+    await noRows("SELECT id FROM app.*.turns WHERE meaning IS NULL");
+    await ana.enter("New chat");
     const call = await ask(ana, "Which flowers should I get?");
-    assert.deepEqual(call.texts.slice(0, 2), ["My sister loves <b>tulips</b>", "Good to **know**. ![x](/leak)"]);
-    assert.deepEqual(call.texts.slice(-3), ["Small talk 6", "Reply 6", "Which flowers should I get?"]);
-    assert.ok(!call.texts.includes("This one fails"));
+    assert.match(call.body.messages[0].content, /tulips/);
+    assert.doesNotMatch(call.body.messages[0].content, /milk/);
     call.finish("Yellow ones.");
-    await hasCredits(ana, 88);
+    await ana.hasCredits(79);
 
-    await ana.run(() => document.querySelector("footer button").click());
-    await until(async () => (await server.rows("SELECT id FROM app.*.turns WHERE question LIKE '%tulips%'")).length === 0, "the deletion");
+    await ana.enter(tulips);
+    await ana.sees("Good to");
+    await ana.press("Forget", 0);
+    await ana.press("Delete");
+    await ana.seesNo("tulips");
+    for (const table of ["app.*.turns", "app.*.chats", "system.flow_runs", "system.flow_steps", "system.flow_dead_letters"]) {
+      assert.doesNotMatch(JSON.stringify(await server.rows(`SELECT * FROM ${table}`)), /tulips|Good to|a story|Once upon/, table);
+    }
+    assert.deepEqual(await ana.page.evaluate(() => indexedDB.databases()), []);
     const later = await ask(ana, "Which flowers again?");
-    assert.doesNotMatch(later.texts.join(), /tulips/);
+    assert.doesNotMatch(JSON.stringify(later.body), /tulips/);
     later.finish("I don't know.");
-    await hasCredits(ana, 87);
+    await ana.hasCredits(78);
   });
 
-  await step("another guest, in the built app, sees nothing of this, and neither does their model", async () => {
+  await step("it answers promptly while its memory fails or hangs", async () => {
+    for (const state of ["failing", "hanging"]) {
+      provider.embedder.state = state;
+      const start = Date.now();
+      (await ask(ana, `Are you ${state}?`)).finish(`Only my memory is ${state}.`);
+      assert.ok(Date.now() - start < 15_000, "the answer waited for the embedder");
+      await ana.sees(`Only my memory is ${state}.`);
+    }
+    provider.embedder.state = "working";
+    await ana.hasCredits(76);
+  });
+
+  let mobile;
+  await step("another guest, in the built app on a phone, sees nothing of this, and neither does their model", async () => {
     await built;
     await project.run(1, "grep", "-r", apiKey, "dist");
-    const ben = await open(server.url);
-    await hasCredits(ben, 100);
-    const call = await ask(ben, "Any flowers?");
-    assert.deepEqual(call.texts, ["Any flowers?"]);
+    mobile = await open(server.url, { viewport: phone, isMobile: true, hasTouch: true });
+    await mobile.hasCredits(100);
+    const call = await ask(mobile, "Any flowers?");
+    assert.deepEqual(call.body.messages.map(({ content }) => content), ["You are a helpful assistant. Be brief.", "Any flowers?"]);
     call.finish("Only for Ben.");
-    await hasCredits(ben, 99);
-    assert.deepEqual(await textsOf(ben, ".answer, aside label"), ["Only for Ben."]);
-    assert.doesNotMatch(await ana.text(), /Ben/);
+    await mobile.hasCredits(99);
+    await mobile.shows(".answer, aside label", ["Only for Ben."]);
+    await mobile.press("Chats");
+    await mobile.hasChats("Any flowers?");
+    await mobile.check("drawer");
+    await ana.seesNo("Any flowers?");
+  });
+
+  await step("a guest keeps the account, and signs in on the phone", async () => {
+    async function submit(user, secret) {
+      await user.type("Email", "ana@example.com");
+      await user.type("Password", secret);
+      await user.press("Continue");
+    }
+    await ana.press("Keep account");
+    await ana.check("account");
+    await submit(ana, "her own password");
+    await ana.sees("ana@example.com");
+    await mobile.press("Sign in");
+    await submit(mobile, "a wrong password");
+    await mobile.page.getByRole("dialog").getByRole("alert").waitFor();
+    await submit(mobile, "her own password");
+    await mobile.hasCredits(76);
+    await mobile.press("Chats");
+    await mobile.enter("Dinner on Friday");
+    await mobile.press("Notes");
+    await mobile.hasNotes("Book a table for four");
+    await mobile.press("Close notes");
+    await mobile.press("Chats");
+    await mobile.press("Sign out");
+    await mobile.hasCredits(100);
+    await mobile.shows("article, nav .list a", []);
+    await mobile.page.close();
   });
 
   await step("credits can't be forged, spent twice or avoided", async () => {
@@ -183,46 +379,56 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     t.after(() => db.close());
     await db.signInAsGuest();
     const credits = async () => (await db.query("SELECT credits FROM wallet")).rows[0]?.credits;
+    const ways = [(text) => db.call("app.send", [text, 1, null, 0]), (text) => db.call("app.ask", [text])];
     await db.call("app.open_wallet");
-    await assert.rejects(db.call("app.ask", ["x".repeat(2001)]), /Please shorten the question/);
-    const results = await Promise.allSettled(Array.from({ length: 8 }, () => db.call("app.ask", ["At once"])));
+    await assert.rejects(ways[0]("x".repeat(2001)), /Please shorten the question/);
+    const results = await Promise.allSettled(Array.from({ length: 8 }, (_, i) => ways[i % 2]("At once")));
     assert.deepEqual(results.map((result) => result.reason?.code).sort(), [...Array(7).fill("RAISED"), undefined]);
     const call = await provider.nextCall();
     for (const sql of [
       "UPDATE wallet SET credits = 1000", "INSERT INTO wallet VALUES (2, 1000)", "DELETE FROM wallet",
-      "INSERT INTO turns (question, cost) VALUES ('free', 0)", "UPDATE turns SET cost = 1000", "DELETE FROM turns",
+      "INSERT INTO turns (chat, question, cost) VALUES (1, 'free', 0)", "UPDATE turns SET cost = 1000", "UPDATE turns SET state = 'done'",
+      "UPDATE turns SET parts = '[]'", "DELETE FROM turns", "DELETE FROM chats",
       "CALL app.settle(1, 'failed', -1000)", "SELECT EMBED('embedder', 'free')",
     ]) {
       await assert.rejects(db.query(sql), { code: "PERMISSION_DENIED" }, sql);
     }
     await db.call("app.open_wallet");
     assert.equal(await credits(), 95);
-    call.finish("A very long answer", 48_000);
+    call.use("add_note", ["A failure after a tool call is not free"], 480_000);
+    (await provider.nextCall()).refuse();
     await until(async () => (await credits()) === 3, "the charge");
-    await assert.rejects(db.call("app.ask", ["One more"]), /needs 5 credits/);
+    await db.query("DELETE FROM turns");
+    for (const way of ways) await assert.rejects(way("One more"), /needs 5 credits/);
     assert.deepEqual(provider.calls, []);
   });
 
-  await step("a turn whose run was cancelled is refunded in the end", async () => {
-    const expire = project.read("schema.sql").match(/FLOW app.expire .*/)[0];
+  await step("a turn that expires is refunded if its run was cancelled, and otherwise charged", async () => {
+    const expire = project.read("schema.sql").match(/FLOW app.expire [^]*?false\)/)[0];
     await server.sql(`CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);
     await server.sql("ALTER FLOW app.expire PAUSE");
     await ask(ana, "This one is cancelled");
-    await hasCredits(ana, 82);
+    await ana.hasCredits(71);
     const [run] = await server.rows("SELECT run_id FROM system.flow_runs WHERE flow = 'app.answer' AND status = 'running'");
     await server.sql(`CANCEL FLOW RUN '${run.run_id}'`);
     await server.sql("ALTER FLOW app.expire RESUME");
-    await hasCredits(ana, 87);
+    await ana.hasCredits(76);
+
+    await server.sql("ALTER FLOW app.expire PAUSE");
+    (await ask(ana, "This one is left open")).use("delete_note", ["Anything"], 10_000);
+    await ana.sees("Delete note?");
+    await server.sql("ALTER FLOW app.expire RESUME");
+    await ana.hasCredits(73);
   });
 
   await step("after the data is deleted, the page starts over as a new guest", async () => {
+    await ana.page.goto("about:blank");
     await server.kill();
     rmSync(join(server.dir, "data"), { recursive: true });
     await server.run();
     await migrate();
-    await ana.send("Page.close");
-    ana = await open(appUrl, ana);
-    await hasCredits(ana, 100);
+    await ana.page.goto(appUrl);
+    await ana.hasCredits(100);
     await ana.sees("How can I help?");
   });
 
@@ -231,44 +437,43 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.sees("The model wrote no text.");
     (await ask(ana, "Make a table")).finish("| a |\n|---|\n| b |", 100, "length");
     await ana.sees("The answer was cut short.");
-    assert.deepEqual(await textsOf(ana, ".answer td"), ["b"]);
+    await ana.shows(".answer td", ["b"]);
     const call = await ask(ana, "Go on");
-    assert.deepEqual(call.texts, ["Add milk", "(no text)", "Make a table", "| a |\n|---|\n| b |", "Go on"]);
+    assert.deepEqual(call.texts.map((text) => text.trim()), ["Add milk", "(no text)", "Make a table", "| a |\n|---|\n| b |", "Go on"]);
     call.finish("Done.");
-    await hasCredits(ana, 97);
+    await ana.hasCredits(97);
   });
 
-  const hasNotes = (titles) => until(async () => (await textsOf(ana, "aside label")).join() === titles, `the notes ${titles}`);
-
   await step("the changes of an answer can be undone, and redone after a reload", async () => {
-    (await ask(ana, "Plan dinner")).addNotes(["Rice", "Beans", "Limes"], 100);
+    (await ask(ana, "Plan dinner")).use("add_note", ["Rice", "Beans", "Limes"]);
     (await provider.nextCall()).finish("Planned.");
     await ana.sees("3 notes changed · Undo");
+    await ana.press("Regenerate");
+    await ana.sees("the new answer may repeat them");
+    await ana.press("Cancel");
     await ana.press("Undo");
     await ana.sees("3 notes changed back · Redo");
-    await hasNotes("");
-    await ana.send("Page.close");
-    ana = await open(appUrl, ana);
+    await ana.hasNotes();
+    await ana.page.reload();
     await ana.sees("3 notes changed back · Redo");
     await ana.press("Redo");
-    await ana.sees("3 notes changed · Undo");
-    await hasNotes("Rice,Beans,Limes");
-    assert.deepEqual(await textsOf(ana, ".changes"), ["3 notes changed · Undo"]);
+    await ana.shows(".changes", ["3 notes changed · Undo"]);
+    await ana.hasNotes("Rice", "Beans", "Limes");
   });
 
   await step("a note that was edited since is kept", async () => {
-    await ana.run(() => document.querySelector("aside input").click());
+    await ana.page.getByLabel("Rice").click();
     await until(async () => (await server.rows("SELECT id FROM app.*.notes WHERE done")).length === 1, "the edit");
     await ana.press("Undo");
     await ana.sees("Some have been edited since.");
     await ana.press("Cancel");
     await ana.sees("3 notes changed · Undo");
-    await hasNotes("Rice,Beans,Limes");
+    await ana.hasNotes("Rice", "Beans", "Limes");
     await ana.press("Undo");
     await ana.press("Undo only the others");
     await ana.sees("2 notes changed back, 1 note kept as edited · Redo");
-    await hasNotes("Rice");
-    await hasCredits(ana, 96);
+    await ana.hasNotes("Rice");
+    await ana.hasCredits(96);
     assert.deepEqual(provider.calls, []);
   });
 });

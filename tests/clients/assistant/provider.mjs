@@ -45,15 +45,15 @@ class Call {
     this.#end({ content }, reason, tokens);
   }
 
-  /** @type {(notes: string[], tokens: number) => void} */
-  addNotes(notes, tokens) {
+  /** @type {(name: string, notes: (string | undefined)[], tokens?: number) => void} */
+  use(name, notes, tokens = 100) {
     const calls = notes.map((note, index) => (
-      { index, id: `call_${index}`, type: "function", function: { name: "add_note", arguments: JSON.stringify({ note }) } }));
+      { index, id: `call_${index}`, type: "function", function: { name, arguments: JSON.stringify({ note }) } }));
     this.#end({ tool_calls: calls }, "tool_calls", tokens);
   }
 
-  refuse() {
-    this.response.writeHead(404).end(JSON.stringify({ error: { message: "there is no such model" } }));
+  refuse(status = 404, code = "model_not_found", message = "there is no such model") {
+    this.response.writeHead(status).end(JSON.stringify({ error: { code, message } }));
   }
 }
 
@@ -69,11 +69,15 @@ function embed(text) {
 export async function startProvider(t) {
   /** @type {Call[]} */
   const calls = [];
+  /** @type {{ state: "working" | "failing" | "hanging" }} */
+  const embedder = { state: "working" };
   const server = createServer(async (request, response) => {
     const body = await json(request);
     if (request.headers.authorization !== `Bearer ${apiKey}`) {
       response.writeHead(401).end(JSON.stringify({ error: { message: "Incorrect API key provided" } }));
     } else if (request.url === "/v1/embeddings") {
+      if (embedder.state === "failing") response.writeHead(500).end();
+      if (embedder.state !== "working") return;
       response.end(JSON.stringify({ data: body.input.map((text, index) => ({ index, embedding: embed(text) })) }));
     } else {
       calls.push(new Call(body, response));
@@ -84,5 +88,5 @@ export async function startProvider(t) {
   t.after(() => server.close().closeAllConnections());
   /** @type {() => Promise<Call>} */
   const nextCall = () => until(() => calls.shift(), "a call to the model");
-  return { host: `127.0.0.1:${port}`, calls, nextCall };
+  return { host: `127.0.0.1:${port}`, calls, nextCall, embedder };
 }

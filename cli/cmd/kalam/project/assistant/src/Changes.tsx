@@ -2,8 +2,8 @@ import { KalamError } from "@kalamdb/client";
 import { useConnection } from "@kalamdb/client/react";
 import { useEffect, useState } from "react";
 import { db, q } from "./db";
-import { Problem } from "./Problem";
 import type { Notes } from "./schema";
+import { Problem } from "./ui/Problem";
 
 interface Change {
   old_row: Notes | null;
@@ -53,7 +53,7 @@ export function Changes({ turn, label, undone }: { turn: string; label: string; 
       const { rows: [result] } = await db.query<UndoResult>(sql, [label]);
       setKept(Number(result?.skipped));
       if (!result?.label) setUsedLabel(undefined);
-      else await db.mutate(q.updateTable("turns").set({ label: result.label, undone: !undone }).where("id", "=", turn));
+      else await q.updateTable("turns").set({ label: result.label, undone: !undone }).where("id", "=", turn).execute();
     } catch (cause) {
       setUsedLabel(undefined);
       if (cause instanceof KalamError && cause.code === "UNDO_CONFLICT") setConflict(label);

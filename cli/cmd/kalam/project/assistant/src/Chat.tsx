@@ -1,28 +1,44 @@
+import type { RowOf } from "@kalamdb/client";
 import { useLive } from "@kalamdb/client/react";
+import { Sparkles } from "lucide-react";
+import { useEffect, useRef } from "react";
 import { Composer } from "./Composer";
 import { q } from "./db";
-import { Problem } from "./Problem";
+import { Header } from "./Header";
+import { useRoute } from "./route";
 import { Turn } from "./Turn";
+import { Problem } from "./ui/Problem";
 
-const newestTurns = q
+const turnsOf = (chat: string) => q
   .selectFrom("turns")
-  .select(["id", "question", "answer", "state", "cost", "label", "undone"])
-  .orderBy("id", "desc")
-  .limit(100);
+  .select(["id", "chat", "question", "file", "answer", "parts", "state", "problem", "stopping", "cost", "label", "undone"])
+  .where("chat", "=", chat)
+  .orderBy("id", "asc");
+
+export type TurnRow = RowOf<typeof turnsOf>;
 
 export function Chat() {
+  const { chat = "", turn: found } = useRoute();
   // Streaming needs no code of its own: the server appends to a row, and this query is live.
-  const { rows, loading, error } = useLive(newestTurns);
+  const { rows, loading, error } = useLive(turnsOf(chat), { skip: !chat });
+  const pending = rows.find(({ state }) => state === "pending");
+  const last = rows.at(-1)?.id;
+
+  const scroller = useRef<HTMLDivElement>(null);
+  useEffect(() => void scroller.current?.scrollTo(0, 0), [last]); // the end of a reversed column
+  useEffect(() => void document.getElementById(`turn-${found}`)?.scrollIntoView(), [found, loading]);
+
   return (
     <main>
-      <div className="scroller" role="log" aria-label="Conversation" tabIndex={0}>
+      <Header key={chat} chat={chat} busy={!!pending} />
+      <div ref={scroller} className="scroller" role="log" aria-label="Conversation" tabIndex={0}>
         <div className="turns">
           {!loading && rows.length === 0 && <Welcome />}
-          {rows.toReversed().map((turn) => <Turn key={turn.id} {...turn} />)}
+          {rows.map((turn) => <Turn key={turn.id} turn={turn} last={turn.id === last} busy={!!pending} />)}
           <Problem error={error} />
         </div>
       </div>
-      <Composer busy={rows[0]?.state === "pending"} />
+      <Composer chat={chat} pending={pending} />
     </main>
   );
 }
@@ -30,8 +46,9 @@ export function Chat() {
 function Welcome() {
   return (
     <div className="welcome">
+      <Sparkles className="logo" />
       <h2>How can I help?</h2>
-      <p>I remember what you tell me, and I keep your notes.</p>
+      <p>I remember what you tell me, read pictures and PDFs, and keep your notes.</p>
       <p>Try “My sister Ana loves tulips”, then “Add a note to buy her a present”.</p>
     </div>
   );

@@ -1,37 +1,58 @@
-import { useState, type KeyboardEvent, type SyntheticEvent } from "react";
-import { call } from "./db";
-import { Problem } from "./Problem";
+import { ArrowUp, Paperclip, Square, X } from "lucide-react";
+import { useRef, useState, type KeyboardEvent, type SyntheticEvent } from "react";
+import { fileTypes, upload } from "./Attachment";
+import type { TurnRow } from "./Chat";
+import { call, db, q } from "./db";
+import { IconButton } from "./ui/IconButton";
+import { Problem } from "./ui/Problem";
+import { useAction } from "./ui/useAction";
 
-export function Composer({ busy }: { busy: boolean }) {
+async function ask(chat: string, prompt: string, file?: File) {
+  const stored = file && await upload(file);
+  try {
+    const [turn] = await call("app.send", { prompt, chat_id: chat || null, attachment: stored?.id ?? null, replaces: null }).execute();
+    if (turn && !chat) location.hash = turn.chat;
+  } catch (error) {
+    if (stored) db.files.delete(stored.path).catch(console.warn);
+    throw error;
+  }
+}
+
+export function Composer({ chat, pending }: { chat: string; pending?: TurnRow }) {
   const [text, setText] = useState("");
-  const [sending, setSending] = useState(false);
-  const [error, setError] = useState<Error>();
-  const ready = text.trim() !== "" && !busy && !sending;
+  const [file, setFile] = useState<File>();
+  const picker = useRef<HTMLInputElement>(null);
+  const { run, busy, error } = useAction();
+  const prompt = text.trim() || file?.name;
+  const ready = prompt && !pending && !busy;
+  const stop = (turn: string) => run(() => q.updateTable("turns").set({ stopping: true }).where("id", "=", turn).execute());
 
-  async function send(event: SyntheticEvent) {
+  function send(event: SyntheticEvent) {
     event.preventDefault();
     if (!ready) return;
-    setSending(true);
-    setError(undefined);
     setText("");
-    try {
-      await call("app.ask", { prompt: text.trim() }).execute();
-    } catch (cause) {
-      setError(cause as Error);
+    run(() => ask(chat, prompt, file).then(() => setFile(undefined), (cause) => {
       setText((typedSince) => text + typedSince);
-    } finally {
-      setSending(false);
-    }
+      throw cause;
+    }));
   }
 
   function sendOnEnter(event: KeyboardEvent) {
-    if (event.key === "Enter" && !event.shiftKey && !event.nativeEvent.isComposing) void send(event);
+    if (event.key === "Enter" && !event.shiftKey && !event.nativeEvent.isComposing) send(event);
   }
 
   return (
     <form onSubmit={send}>
       <Problem error={error} />
+      {file && (
+        <div className="file">
+          <Paperclip /><span>{file.name}</span>
+          <IconButton icon={X} label="Remove the file" disabled={busy} onClick={() => setFile(undefined)} />
+        </div>
+      )}
       <div className="composer">
+        <input ref={picker} type="file" hidden accept={fileTypes.join()} value="" onChange={(event) => setFile(event.target.files?.[0])} />
+        <IconButton icon={Paperclip} label="Attach a picture or PDF" disabled={busy} onClick={() => picker.current?.click()} />
         <textarea
           aria-label="Question"
           placeholder="Ask anything"
@@ -40,8 +61,11 @@ export function Composer({ busy }: { busy: boolean }) {
           value={text}
           onChange={(event) => setText(event.target.value)}
           onKeyDown={sendOnEnter}
+          onPaste={({ clipboardData }) => clipboardData.getData("text") || setFile(clipboardData.files[0] ?? file)}
         />
-        <button disabled={!ready}>Send</button>
+        {pending
+          ? <IconButton icon={Square} label="Stop" className="primary stop" disabled={pending.stopping} onClick={() => stop(pending.id)} />
+          : <IconButton icon={ArrowUp} label="Send" className="primary" type="submit" disabled={!ready} />}
       </div>
     </form>
   );

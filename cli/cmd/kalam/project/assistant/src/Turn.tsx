@@ -1,44 +1,77 @@
-import { useMutation } from "@kalamdb/client/react";
-import { memo } from "react";
-import Markdown from "react-markdown";
-import gfm from "remark-gfm";
+import { Eraser, Pencil, RefreshCw } from "lucide-react";
+import { memo, useState } from "react";
+import { Answer } from "./Answer";
+import { Attachment } from "./Attachment";
 import { Changes } from "./Changes";
-import { q } from "./db";
-import { Problem } from "./Problem";
-import type { Turns } from "./schema";
+import type { TurnRow } from "./Chat";
+import { call, q } from "./db";
+import { Copy } from "./ui/Copy";
+import { Dialog } from "./ui/Dialog";
+import { IconButton } from "./ui/IconButton";
+import { Problem } from "./ui/Problem";
+import { useAction } from "./ui/useAction";
 
-type Props = Pick<Turns, "id" | "question" | "answer" | "state" | "cost" | "label" | "undone">;
-
-export const Turn = memo(function Turn({ id, question, answer, state, cost, label, undone }: Props) {
-  const forget = useMutation(() => q.deleteFrom("turns").where("id", "=", id));
+export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; last: boolean; busy: boolean }) {
+  const { id, chat, question, file, answer, state, cost, label, undone } = turn;
+  const [dialog, setDialog] = useState<"edit" | "regenerate" | "forget">();
+  const action = useAction();
+  const close = () => setDialog(undefined);
+  const replace = (prompt: string) => call("app.send", { prompt, chat_id: chat, attachment: file, replaces: id }).execute();
+  const regenerate = () => (label && !undone ? setDialog("regenerate") : action.run(() => replace(question)));
   return (
-    <article aria-busy={state === "pending"}>
+    <article id={`turn-${id}`} aria-busy={state === "pending"}>
+      {file && <Attachment id={file} />}
       <p className="question">{question}</p>
-      <div className="answer">
-        {/* An image's URL could carry the conversation to another site. */}
-        <Markdown remarkPlugins={[gfm]} disallowedElements={["img"]}>{answer}</Markdown>
-      </div>
-      {state === "cut" && <p className="problem">The answer was cut short.</p>}
-      {state === "done" && !answer.trim() && <p className="problem">The model wrote no text.</p>}
-      {state === "failed" && (
-        <p className="problem">
-          The answer failed, so you got your credits back.
-          {import.meta.env.DEV && <> The server’s log has the reason.</>}
-        </p>
-      )}
-      {state === "capped" && (
-        <p className="problem">
-          The assistant has reached its usage limit, so you got your credits back. Please try again later.
-          {import.meta.env.DEV && <> See daily_tokens in schema.sql.</>}
-        </p>
-      )}
+      <Answer turn={turn} />
+      <Outcome {...turn} />
       {label && <Changes turn={id} label={label} undone={undone} />}
       {state !== "pending" && (
         <footer>
-          {cost} {cost === 1 ? "credit" : "credits"} · <button onClick={() => forget.mutate()}>Forget</button>
+          {answer && <Copy label="Copy answer" text={() => answer} />}
+          {last && <IconButton icon={RefreshCw} label="Regenerate" disabled={action.busy} onClick={regenerate} />}
+          <IconButton icon={Pencil} label="Edit question" disabled={busy} onClick={() => setDialog("edit")} />
+          <IconButton icon={Eraser} label="Forget" onClick={() => setDialog("forget")} />
+          <small>{cost} {cost === 1 ? "credit" : "credits"}</small>
         </footer>
       )}
-      <Problem error={forget.error} />
+      <Problem error={action.error} />
+      {dialog === "edit" && (
+        <Dialog title="Edit the question" action="Ask again" onSubmit={(field) => replace(field("question").trim() || question)} onClose={close}>
+          <textarea name="question" aria-label="Edited question" required rows={4} defaultValue={question} />
+          <p>This replaces the answer{last ? "" : " and the rest of the chat"}. Any changes to your notes stay.</p>
+        </Dialog>
+      )}
+      {dialog === "regenerate" && (
+        <Dialog title="Regenerate the answer?" action="Ask again" onSubmit={() => replace(question)} onClose={close}>
+          <p>Any changes to your notes stay, and the new answer may repeat them. To avoid that, undo them first.</p>
+        </Dialog>
+      )}
+      {dialog === "forget" && (
+        <Dialog title="Forget this question?" action="Delete" onSubmit={() => q.deleteFrom("turns").where("id", "=", id).execute()} onClose={close}>
+          <p>This deletes it for good, with its answer{file && " and file"}. Your notes and other answers stay.</p>
+        </Dialog>
+      )}
     </article>
   );
 });
+
+const problems: Record<string, string> = {
+  model_context_full: "This is too long for the model. Try a shorter question or a smaller file.",
+  model_content_filter: "The provider’s content filter refused this. Try other words, or a new chat.",
+  model_file: "The model can’t read this file. Ask again without it.",
+  model_balance: "The assistant’s account with its provider is empty. Please try again later.",
+};
+
+function Outcome({ state, problem, answer, cost }: TurnRow) {
+  if (state === "stopped") return <p className="notice">The answer was stopped.</p>;
+  if (state === "cut") return <p className="notice">The answer was cut short.</p>;
+  if (state === "done" && !answer.trim()) return <p className="notice">The model wrote no text.</p>;
+  if (state !== "failed" && state !== "capped") return null;
+  return (
+    <p className="problem">
+      {state === "capped" ? "The assistant has reached its usage limit. Please try again later." : problems[problem ?? ""] ?? "The answer failed."}
+      {cost === 0 && " You got your credits back."}
+      {import.meta.env.DEV && (state === "capped" ? " See daily_tokens in schema.sql." : " The server’s log has the reason.")}
+    </p>
+  );
+}

@@ -1,3 +1,4 @@
+import "@fontsource-variable/inter";
 import { KalamProvider } from "@kalamdb/client/react";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
