@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -36,6 +38,17 @@ var generateColumns = []string{
 	"label",
 }
 
+// partsColumns are those of a step with PARTS.
+var partsColumns = slices.Concat(generateColumns,
+	[]string{"error_reason", "omitted_turns", "omitted_files"})
+
+func resultColumns(step *ast.FlowGenerate) []string {
+	if step.Parts != "" {
+		return partsColumns
+	}
+	return generateColumns
+}
+
 // generation is one attempt of a GENERATE step.
 type generation struct {
 	*ast.FlowGenerate
@@ -45,6 +58,13 @@ type generation struct {
 	row    *textWriter
 	// overwrote is set once the attempt may have replaced the text in Original.
 	overwrote bool
+	// calling is set if the first call without a result may have been sent.
+	calling    bool
+	mustAnswer bool // see askForSchema
+
+	// These describe the latest request.
+	omittedFiles int
+	sentOldFiles bool
 }
 
 // generate makes one attempt of a GENERATE step. ctx has no deadline.
@@ -56,29 +76,42 @@ func (t *stream) generate(ctx context.Context, r *run, id session.Identity, step
 	finish, err := g.converse(ctx, id)
 	if err == nil && g.Rewrites {
 		err = g.replaceOriginal(ctx, finish)
-	} else if err != nil && ctx.Err() == nil && !errors.Is(err, errRowGone) {
+	} else if err != nil && ctx.Err() == nil && !errors.Is(err, errRowGone) && len(g.turn()) == 0 {
 		if err := g.restoreOriginal(ctx); err != nil {
 			return nil, err
 		}
 	}
-	switch {
-	case errors.Is(err, errRowGone):
-		return g.output(finishCancelled, nil), nil
-	case err == nil:
-		return g.output(finish, nil), nil
-	case detail.ReasonOf(err) == detail.ModelCallLimit: // the user would wait for minutes
+	return g.end(ctx, id, finish, err)
+}
+
+// end returns the outcome of an attempt, and closes the turn unless another attempt follows.
+func (g *generation) end(ctx context.Context, id session.Identity, finish modelapi.FinishReason,
+	err error,
+) (record, error) {
+	t, r := g.stream, g.run
+	if detail.ReasonOf(err) == detail.ModelCallLimit { // the user would wait for minutes
 		err = permanent(err)
 	}
-	if step.ContinueOnError && ctx.Err() == nil && t.failsForGood(r, err) {
-		t.Logger.Warn("a GENERATE step failed", "flow", r.Name, "run", r.ID, "code", codeOfFailure(err))
-		return g.output(finishError, err), nil
+	switch {
+	case err == nil:
+		return g.output(finish, nil), g.handOver(finish)
+	case ctx.Err() != nil && t.ctx.Err() == nil: // only the run was cancelled
+		return nil, cmp.Or(g.closeParts(t.ctx, id), err)
+	case errors.Is(err, errRowGone):
+		return g.output(finishCancelled, nil), cmp.Or(g.closeParts(ctx, id), g.handOver(finishCancelled))
+	case ctx.Err() != nil || !t.failsForGood(r, err):
+		return nil, err
 	}
-	return nil, err
+	if unwritten := g.closeParts(ctx, id); unwritten != nil || !g.ContinueOnError {
+		return nil, cmp.Or(unwritten, err)
+	}
+	t.Logger.Warn("a GENERATE step failed", "flow", r.Name, "run", r.ID, "code", codeOfFailure(err))
+	return g.output(finishError, err), g.handOver(finishError)
 }
 
 // failsForGood reports whether an error of a step would make its run a dead letter now.
 func (t *stream) failsForGood(r *run, err error) bool {
-	if errors.Is(err, errSuspended) || errors.Is(err, errPaused) {
+	if errors.Is(err, errSuspended) || errors.Is(err, errPaused) || errors.As(err, new(errWait)) {
 		return false
 	}
 	if fault.Is(err, fault.PermissionDenied) || fault.Is(err, fault.TableNotFound) {
@@ -103,13 +136,15 @@ func codeOfFailure(err error) fault.Code {
 func (g *generation) output(finish modelapi.FinishReason, failure error) record {
 	values := []value.Value{value.NewText(string(finish)), value.NewBigInt(g.InputTokens),
 		value.NewBigInt(g.OutputTokens), value.NewBigInt(g.ToolCalls), value.NewText(g.Text),
-		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel)}
+		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel),
+		result.TextOrNull(string(detail.ReasonOf(failure))), value.NewBigInt(int64(g.OmittedTurns)),
+		value.NewBigInt(int64(g.omittedFiles))}
 	if failure != nil {
 		values[5] = value.NewText(string(codeOfFailure(failure)))
 		values[6] = value.NewText(fault.Excerpt(failure.Error(), maxErrorBytes))
 	}
 	out := make(record)
-	for i, name := range generateColumns {
+	for i, name := range resultColumns(g.FlowGenerate) {
 		out[name] = cellOf(values[i])
 	}
 	return out
@@ -123,12 +158,22 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 		return g.Finish, err
 	}
 	for resumed := true; ; resumed = false {
+		if err := g.writeParts(ctx); err != nil {
+			return "", err
+		}
 		if err := g.callTools(ctx, resumed); err != nil {
 			return "", err
 		}
-		answer, err := g.ask(ctx)
-		if err != nil || answer.Finish != modelapi.FinishToolCalls || g.ToolRounds >= g.Rounds {
-			return answer.Finish, err
+		answer, err := g.askForSchema(ctx)
+		if err != nil {
+			return "", err
+		}
+		if g.Parts != "" { // as in the row, where the model's secret is masked
+			answer.Text = textAfter(g.turn(), g.Text)
+		}
+		if g.isLast(answer) {
+			answer.ToolCalls = nil
+			return answer.Finish, g.writeParts(ctx, answer.Message)
 		}
 		g.History, g.ToolRounds = append(g.History, answer.Message), g.ToolRounds+1
 		if err := cmp.Or(g.checkAsker(), g.checkSize()); err != nil {
@@ -138,6 +183,13 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 			return "", err
 		}
 	}
+}
+
+// mayCall reports whether the model may call tools in its next message.
+func (g *generation) mayCall() bool { return g.ToolRounds < g.Rounds && !g.mustAnswer }
+
+func (g *generation) isLast(answer modelapi.Answer) bool {
+	return answer.Finish != modelapi.FinishToolCalls || !g.mayCall()
 }
 
 // begin loads the conversation or selects its messages, and prepares the row.
@@ -158,9 +210,14 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 	if err := g.row.open(ctx); err != nil {
 		return err
 	}
-	if g.History == nil {
+	switch {
+	case g.History == nil && g.Parts != "":
+		err = g.startTurn(ctx, id)
+	case g.History == nil:
 		err = g.start(ctx, id)
-	} else if !g.Rewrites {
+	case g.Parts != "" && g.TurnStart == 0:
+		err = errStuck{"the step began without PARTS; retry it with a version that has none"}
+	case !g.Rewrites:
 		err = g.overwrite(ctx, g.Text)
 	}
 	g.row.holdsBack = g.Rewrites
@@ -186,7 +243,15 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 	if err != nil {
 		return answer, err
 	}
-	prompt := modelapi.Prompt{Messages: g.History, NoToolCalls: g.ToolRounds >= g.Rounds}
+	prompt := modelapi.Prompt{NoToolCalls: !g.mayCall(), NoTruncation: g.Parts != ""}
+	if g.Schema != "" {
+		prompt.Schema = []byte(g.Schema)
+	}
+	var files memory.Account
+	defer files.Close()
+	if prompt.Messages, err = g.withFiles(limited, modelapi.API(model.API), &files); err != nil {
+		return answer, err
+	}
 	for _, ref := range g.Tools {
 		var tool modelapi.Tool
 		if name := toolName(r.namespace(), ref); isFlowTool(g.FlowGenerate, ref) {
@@ -223,15 +288,15 @@ func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
 	err = g.row.copyWhile(ctx, text, func(ctx context.Context) (err error) {
 		ctx, silence, stop := watchSilence(ctx, g.run.of.Timeout)
 		defer stop()
-		began, separate := false, g.Text != ""
+		separate := g.Text != ""
 		answer, err = generate(ctx, prompt, func(piece string) error {
 			silence.restart()
-			if began = true; separate && piece != "" {
-				piece, separate = "\n\n"+piece, false
+			if separate && piece != "" {
+				piece, separate = textSeparator+piece, false
 			}
 			return text.publish(piece)
 		})
-		unanswered = err != nil && !began && ctx.Err() == nil
+		unanswered = err != nil && answer.Usage == (modelapi.Usage{}) && ctx.Err() == nil
 		return err
 	})
 	g.Text = text.textSoFar()

@@ -11,12 +11,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// checkGenerate refuses tools in a flow whose runs never have an asker.
+// checkGenerate refuses an unusable SCHEMA, and tools in a flow whose runs never have an asker.
 func checkGenerate(v *Version, g *ast.FlowGenerate) error {
 	if len(g.Tools) > 0 && v.Table.Name == "" {
 		return fault.New(fault.InvalidSQL, "TOOLS run as the user who wrote the triggering change, so "+
 			"the flow must be ON INSERT, UPDATE, DELETE or STREAM; have users write their question to "+
 			"a table")
+	}
+	if g.Schema != "" {
+		_, err := compileSchema(g.Schema)
+		return err
 	}
 	return nil
 }
@@ -34,6 +38,9 @@ func (s *Service) warnOfGenerate(ctx context.Context, f *Flow, step *ast.FlowSte
 	}
 	if columns != nil && (!slices.Contains(columns, "role") || !slices.Contains(columns, "content")) {
 		return fails(errMessageColumns)
+	}
+	if err := checkPartsColumn(s.Catalog.Snapshot(), f.Namespace, g); err != nil {
+		return fails(err)
 	}
 	creator := session.Identity{Caller: f.By, Role: f.Role}
 	model, err := s.Models.Open(ctx, engine.ModelCaller{Rights: creator, Payer: creator}, g.Model)

@@ -43,21 +43,32 @@ type conversation struct {
 	Original *string               `json:"original,omitempty"`
 	Rewrites bool                  `json:"rewrites,omitempty"`
 	Finish   modelapi.FinishReason `json:"finish,omitempty"` // set once a rewrite has its answer
+
+	// These are for a step with PARTS.
+	TurnStart    int                  `json:"turn_start,omitempty"` // in History
+	RowKey       []cell               `json:"row_key,omitempty"`
+	Decisions    map[int]approvalPart `json:"approvals,omitempty"` // see partsOf
+	Files        map[int]string       `json:"files,omitempty"`     // ids, by the index in History
+	NoOldFiles   bool                 `json:"no_old_files,omitempty"`
+	OmittedTurns int                  `json:"omitted_turns,omitempty"`
 }
 
 // load reads the step's stored conversation, if it has one.
 func (g *generation) load() error {
-	stored, ok := g.run.Outputs[conversationPrefix+g.run.stepKey()]
-	if !ok {
-		g.RunID = g.run.ID
-		return nil
-	}
-	_, text, err := stored[conversationColumn].decoded()
-	if err == nil && json.Unmarshal([]byte(text), &g.conversation) != nil {
-		return errStuck{"the stored conversation of the step can't be read; cancel the run"}
-	}
+	err := g.read(g.run.Outputs[conversationPrefix+g.run.stepKey()])
 	if g.History == nil { // no tool has been called, so a restore makes no difference
 		g.RunID = g.run.ID
+	}
+	calls, answered := g.pendingCalls()
+	g.calling = answered < len(calls)
+	return err
+}
+
+// read decodes a stored conversation. It does nothing for nil.
+func (c *conversation) read(stored record) error {
+	_, text, err := stored[conversationColumn].decoded()
+	if stored != nil && err == nil && json.Unmarshal([]byte(text), c) != nil {
+		return errStuck{"the stored conversation of the step can't be read; cancel the run"}
 	}
 	return err
 }
@@ -67,14 +78,17 @@ func (g *generation) save() error { return g.store(&g.conversation, true) }
 
 // store makes c the step's stored conversation. progressed gives the step new retries.
 func (g *generation) store(c *conversation, progressed bool) error {
+	return g.put(conversationPrefix+g.run.stepKey(), c, progressed)
+}
+
+func (g *generation) put(name string, c *conversation, progressed bool) error {
 	t, r := g.stream, g.run
 	c.RunID = r.ID
 	text, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	name, stored := conversationPrefix+r.stepKey(), record{
-		conversationColumn: textCell(value.JSON, string(text))}
+	stored := record{conversationColumn: textCell(value.JSON, string(text))}
 	t.mu.Lock()
 	if err = t.grow(r, stored.size()-r.Outputs[name].size()); err == nil {
 		if r.Outputs == nil {
@@ -90,6 +104,12 @@ func (g *generation) store(c *conversation, progressed bool) error {
 		return err
 	}
 	return t.record(r)
+}
+
+// dropOutput removes one of a run's results. REQUIRES: t.mu is held.
+func (t *stream) dropOutput(r *run, name string) {
+	t.resize(r, -r.Outputs[name].size())
+	delete(r.Outputs, name)
 }
 
 // dropConversations removes the stored conversations and restored results from a copy of a run.
@@ -122,8 +142,8 @@ func (c *conversation) pendingCalls() (calls []modelapi.ToolCall, answered int) 
 }
 
 // lastTurn returns the index of the last message that is not an instruction, or -1.
-func (c *conversation) lastTurn() int {
-	for i, m := range slices.Backward(c.History) {
+func lastTurn(messages []modelapi.Message) int {
+	for i, m := range slices.Backward(messages) {
 		if m.Role != modelapi.RoleSystem {
 			return i
 		}
@@ -135,24 +155,27 @@ func (c *conversation) lastTurn() int {
 func (g *generation) selectMessages(ctx context.Context, id session.Identity) error {
 	ctx, cancel := g.run.withTimeout(ctx)
 	defer cancel()
-	rows, size := 0, 0
+	s := selection{withParts: g.Parts != ""}
 	var refused error // the engine would report it as an error of the statement
 	err := g.stream.eachRow(ctx, g.run, id, g.Messages, func(row record) error {
-		var m modelapi.Message
-		m, refused = messageOf(row)
-		rows, size = rows+1, size+len(m.Text)
-		switch {
-		case refused != nil:
-		case rows > maxMessages || size > maxMessageBytes:
-			refused = fault.New(fault.PayloadTooLarge, "MESSAGES has more than %d rows or %d bytes; "+
-				"select only the latest messages", maxMessages, maxMessageBytes)
-		case strings.TrimSpace(m.Text) != "":
-			g.History = append(g.History, m)
-		}
+		refused = s.add(row)
 		return refused
 	})
-	g.classifyOriginal()
-	if last := g.lastTurn(); err == nil && (last < 0 || g.History[last].Role != modelapi.RoleUser) {
+	g.Files, g.OmittedTurns = make(map[int]string), s.omitted
+	for _, row := range s.rows {
+		if row.file != "" {
+			g.Files[len(g.History)] = row.file
+		}
+		g.History = append(g.History, row.messages...)
+	}
+	if s.answer == nil {
+		g.classifyOriginal()
+	}
+	switch last := lastTurn(g.History); {
+	case err != nil:
+	case s.skipping:
+		refused = errLongMessages
+	case last < 0 || g.History[last].Role != modelapi.RoleUser:
 		refused = fault.New(fault.InvalidParameter, "there is nothing to answer: the last row of "+
 			"MESSAGES that has content must have the role user; check the query's WHERE and ORDER BY")
 	}
@@ -173,15 +196,14 @@ func messageOf(row record) (m modelapi.Message, err error) {
 		return m, errMessageColumns
 	}
 	_, content, err := contentCell.decoded()
-	if err != nil {
-		return m, err
+	return modelapi.Message{Role: modelapi.Role(roleCell.textual()),
+		Text: strings.ToValidUTF8(content, "\uFFFD")}, err
+}
+
+func checkRole(role modelapi.Role) error {
+	if role != modelapi.RoleSystem && role != modelapi.RoleUser && role != modelapi.RoleAssistant {
+		return fault.New(fault.InvalidParameter, "a row of MESSAGES has the role %q; use system, "+
+			"user or assistant, or leave the row out", fault.Excerpt(string(role), 40))
 	}
-	m = modelapi.Message{Role: modelapi.Role(roleCell.textual()),
-		Text: strings.ToValidUTF8(content, "\uFFFD")}
-	if m.Text != "" && m.Role != modelapi.RoleSystem && m.Role != modelapi.RoleUser &&
-		m.Role != modelapi.RoleAssistant {
-		return m, fault.New(fault.InvalidParameter, "a row of MESSAGES has the role %q; use system, "+
-			"user or assistant, or leave the row out", fault.Excerpt(string(m.Role), 40))
-	}
-	return m, nil
+	return nil
 }

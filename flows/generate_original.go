@@ -59,13 +59,13 @@ func (g *generation) start(ctx context.Context, id session.Identity) (err error)
 // detectRewrite selects the messages again once the column is empty. If they differ, the query has
 // read the original in a form that containsText can't recognize, such as base64, so it is put back.
 func (g *generation) detectRewrite(ctx context.Context, id session.Identity) error {
-	messages := g.History
+	messages, files, omitted := g.History, g.Files, g.OmittedTurns
 	g.History = nil
 	failed := g.selectMessages(ctx, id) != nil // as when nothing is left to answer
 	// Only by length, since a message may have the current time.
 	sameSize := func(a, b modelapi.Message) bool { return len(a.Text) == len(b.Text) }
 	g.Rewrites = failed || !slices.EqualFunc(messages, g.History, sameSize)
-	if g.History = messages; !g.Rewrites {
+	if g.History, g.Files, g.OmittedTurns = messages, files, omitted; !g.Rewrites {
 		return nil
 	}
 	err := g.restoreOriginal(ctx)
@@ -78,10 +78,19 @@ func (g *generation) overwrite(ctx context.Context, text string) error {
 	return g.row.reset(ctx, text)
 }
 
+// resetText replaces the text of the latest request.
+func (g *generation) resetText(ctx context.Context, text string) error {
+	unchanged := g.Rewrites || g.Text == text
+	if g.Text = text; unchanged {
+		return nil
+	}
+	return g.overwrite(ctx, text)
+}
+
 // classifyOriginal decides from the selected messages whether the step is a rewrite. If they end
 // with the answer that is being replaced, it removes that.
 func (g *generation) classifyOriginal() {
-	switch last := g.lastTurn(); {
+	switch last := lastTurn(g.History); {
 	case *g.Original == "" || last < 0:
 	case g.History[last].Role == modelapi.RoleAssistant:
 		g.History = slices.Delete(g.History, last, last+1)

@@ -4,6 +4,7 @@ go 1.26.2
 
 require (
 	github.com/SherClockHolmes/webpush-go v1.4.0
+	github.com/google/jsonschema-go v0.4.3
 	github.com/kalamdb/kalamdb-go/commons v0.0.0
 	github.com/kalamdb/kalamdb-go/core v0.0.0
 	github.com/kalamdb/kalamdb-go/internal v0.0.0

@@ -309,10 +309,14 @@ func (w *textWriter) reset(ctx context.Context, text string) error {
 
 // correct sets the column to a text, unless it has that text or the row is gone.
 func (w *textWriter) correct(ctx context.Context, text string) error {
-	if err := w.update(ctx, w.correctSQL, text); !errors.Is(err, errRowGone) {
-		return err
+	return ignoreRowGone(w.update(ctx, w.correctSQL, text))
+}
+
+func ignoreRowGone(err error) error {
+	if errors.Is(err, errRowGone) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // copyWhile calls read in another goroutine, and appends the text that it adds to a buffer until it

@@ -26,16 +26,61 @@ func streamTable(tables *catalog.Snapshot, ns ident.NamespaceID, s *ast.FlowStre
 }
 
 // pinRow adds the key of the selected row to the condition, which could otherwise select another
-// row later. A condition on just the key stays as it is, so that subscribers get only appends.
+// row later. A condition on just the key stays as it is, so that appends need not read the row.
 func (w *textWriter) pinRow(ctx context.Context) error {
 	t, err := streamTable(w.stream.Catalog.Snapshot(), w.run.namespace(), w.target)
 	if err != nil || selectsByKey(w.countSQL, t) {
 		return err
 	}
-	keys, list := make([]string, len(t.PrimaryKey)), make([]string, len(t.PrimaryKey))
-	for i, at := range t.PrimaryKey {
-		keys[i] = dialect.QuoteIdent(t.Columns[at].Name)
-		list[i] = fmt.Sprint(keys[i], " AS key_", i)
+	key, err := w.readKey(ctx)
+	if err != nil {
+		return err
+	}
+	return w.addKey(key)
+}
+
+func (w *textWriter) keyColumns() (names []string, err error) {
+	t, err := streamTable(w.stream.Catalog.Snapshot(), w.run.namespace(), w.target)
+	if err != nil {
+		return nil, err
+	}
+	for _, at := range t.PrimaryKey {
+		names = append(names, t.Columns[at].Name)
+	}
+	return names, nil
+}
+
+func (w *textWriter) readKey(ctx context.Context) ([]cell, error) {
+	names, err := w.keyColumns()
+	if err != nil {
+		return nil, err
+	}
+	return w.readColumns(ctx, names...)
+}
+
+// addKey narrows the condition to the row with a primary key.
+func (w *textWriter) addKey(key []cell) error {
+	names, err := w.keyColumns()
+	if err != nil || len(names) != len(key) { // the table was replaced
+		return cmp.Or(err, errRowGone)
+	}
+	where, params := w.where, w.params
+	for i, name := range names {
+		v, err := key[i].value()
+		if err != nil {
+			return err
+		}
+		params = append(params, v)
+		where += fmt.Sprint(" AND ", dialect.QuoteIdent(name), " = $", len(params))
+	}
+	w.setCondition(where, params)
+	return nil
+}
+
+func (w *textWriter) readColumns(ctx context.Context, names ...string) (cells []cell, err error) {
+	list := make([]string, len(names))
+	for i, name := range names {
+		list[i] = fmt.Sprint(dialect.QuoteIdent(name), " AS column_", i)
 	}
 	table, _ := streamNames(w.target)
 	var row record
@@ -44,41 +89,22 @@ func (w *textWriter) pinRow(ctx context.Context) error {
 			row, err = firstOf(ctx, res, prepared{})
 			return err
 		})
-	if err != nil {
-		return err
+	if err != nil || len(row) == 0 {
+		return nil, cmp.Or(err, errRowGone)
 	}
-	if len(row) == 0 {
-		return errRowGone
+	for i := range names {
+		cells = append(cells, row[fmt.Sprint("column_", i)])
 	}
-	where, params := w.where, w.params
-	for i, key := range keys {
-		v, err := row[fmt.Sprint("key_", i)].value()
-		if err != nil {
-			return err
-		}
-		params = append(params, v)
-		where += fmt.Sprint(" AND ", key, " = $", len(params))
-	}
-	w.setCondition(where, params)
-	return nil
+	return cells, nil
 }
 
 // read returns the text of the column, which is "" for NULL.
 func (w *textWriter) read(ctx context.Context) (string, error) {
-	table, column := streamNames(w.target)
-	var row record
-	err := w.execute(ctx, "SELECT "+column+" AS present FROM "+table+" WHERE "+w.where, w.params,
-		func(res *exec.Result) (err error) {
-			row, err = firstOf(ctx, res, prepared{})
-			return err
-		})
+	cells, err := w.readColumns(ctx, w.target.Column)
 	if err != nil {
 		return "", err
 	}
-	if len(row) == 0 {
-		return "", errRowGone
-	}
-	_, text, err := row["present"].decoded()
+	_, text, err := cells[0].decoded()
 	return text, err
 }
 

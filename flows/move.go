@@ -139,7 +139,8 @@ func (r *run) checkConversations() error {
 		}
 	}
 	for name := range r.Outputs {
-		if hasTools && name != continued && strings.HasPrefix(name, conversationPrefix) {
+		if hasTools && name != continued && strings.HasPrefix(name, conversationPrefix) &&
+			!strings.HasPrefix(name, failedTurnPrefix) {
 			return errors.New("it has called tools in a GENERATE that the current version would not " +
 				"continue, so they could be called again; retry it without CURRENT VERSION, or with a " +
 				"version in which that step has the same name, or cancel it")

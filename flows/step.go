@@ -187,6 +187,10 @@ func queriesOf(s *ast.FlowStep) (queries []string) {
 	}
 	if s.Generate != nil {
 		queries = append(queries, streamQuery(&s.Generate.Into))
+		if parts := s.Generate.Into; s.Generate.Parts != "" {
+			parts.Column = s.Generate.Parts
+			queries = append(queries, streamQuery(&parts))
+		}
 		if s.Generate.Label != "" {
 			queries = append(queries, labelQuery(s.Generate.Label))
 		}
@@ -228,9 +232,7 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 	}
 	r.Outputs[name] = out
 	if r.step().Generate != nil {
-		conversation := conversationPrefix + r.stepKey()
-		t.resize(r, -r.Outputs[conversation].size())
-		delete(r.Outputs, conversation)
+		t.dropOutput(r, conversationPrefix+r.stepKey())
 		r.callPaid, r.Approval = false, nil
 	}
 	if input.Kinds == nil {

@@ -95,7 +95,7 @@ func noteReturned(returned map[string][]string, step *ast.FlowStep, columns []st
 	case step.Push != nil:
 		returned[stepRow+"."+step.Name] = pushColumns
 	case step.Generate != nil:
-		returned[stepRow+"."+step.Name] = generateColumns
+		returned[stepRow+"."+step.Name] = resultColumns(step.Generate)
 	case step.Loop != nil:
 		returned[stepRow+"."+step.Name] = []string{"rows", skippedColumn}
 		returned[eachRow+"."+step.Loop.Name] = columns

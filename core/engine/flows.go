@@ -143,6 +143,8 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		Wiring: wiring.Flows{
 			Pauses:         e.flowPauses,
 			NoteLabel:      e.exec.Commits.NoteIrreversible,
+			OpenFile:       e.openFileForFlow,
+			Memory:         e.exec.Memory,
 			AskAllFlows:    e.askAllFlows,
 			ObserveCommits: func(p publisher) { e.observer.Store(&p) },
 		},
@@ -166,6 +168,17 @@ func (e *Engine) runForFlow(ctx context.Context, id Identity, req Request, sink 
 		return err
 	}
 	return e.route.Run(ctx, id, req, sink)
+}
+
+// openFileForFlow is Host.Wiring.OpenFile.
+func (e *Engine) openFileForFlow(ctx context.Context, id Identity, ns ident.NamespaceID,
+	file string,
+) (wiring.File, error) {
+	f, content, err := e.files.OpenByID(ctx, id, ns, file)
+	if err != nil {
+		return wiring.File{}, err
+	}
+	return wiring.File{Name: f.Name, Type: f.Type, Size: f.Size, Content: content.Verified()}, nil
 }
 
 // flowService returns Flows for jobs, which can start before the flows have been opened.

@@ -9,6 +9,7 @@ package wiring
 import (
 	"context"
 	"encoding/json"
+	"io"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -16,6 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -57,6 +60,17 @@ type Flows struct {
 	NoteLabel func(context.Context, *row.Origin, labels.Note) error
 	// Pauses must be waited for before progress is stored. Host.Run does so itself.
 	Pauses *flowpause.Pauses
+	// OpenFile finds a file by its id, with an identity's rights.
+	OpenFile func(context.Context, session.Identity, ident.NamespaceID, string) (File, error)
+	// Memory is the budget for users' work.
+	Memory *memory.Budget
+}
+
+// File is a stored file. Its Content is verified as it is read.
+type File struct {
+	Name, Type string
+	Size       int64
+	Content    io.Reader
 }
 
 // Backups has the services of backups and restores.

@@ -16,15 +16,15 @@ func generate(root *actor) script {
 	ana := root.newUser("ana").inGroup("@_team")
 	root.exec("CREATE GROUP '@_team'")
 	root.exec("ALTER GROUP '@_team' ADD MEMBER '@_ana'")
-	root.exec("CREATE TABLE @.asks (id INT PRIMARY KEY, answer TEXT, outcome TEXT)")
+	root.exec("CREATE TABLE @.asks (id INT PRIMARY KEY, answer TEXT, parts JSON, outcome TEXT)")
 	root.exec("CREATE TABLE @.notes (token TEXT PRIMARY KEY, who TEXT)")
 	root.exec("CREATE PROCEDURE @.note(word TEXT) COMMENT 'Stores a word.' DO " +
 		"(INSERT INTO notes VALUES (word, CURRENT_USER()) RETURNING token)")
 	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO writer")
 	root.exec("CREATE MODEL @_chat WITH (api = 'openai', url = '%s/v1', name = 'n')", origin)
 	root.exec("CREATE FLOW @.answer ON INSERT OF @.asks DO (STEP a GENERATE USING @_chat " +
-		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) " +
-		"INTO asks.answer WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
+		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) INTO asks.answer " +
+		"PARTS parts WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
 		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', " +
 		"owner_concurrency = 8)")
 	decided, lookedUp := approvals(root), flowTools(root, origin)
@@ -45,7 +45,9 @@ func generate(root *actor) script {
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes "+
-				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana'")
+				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana' "+
+				"AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token "+
+				"AND parts->>'$[4].text' = CONCAT('I noted ', token)")
 		},
 	}
 }

@@ -1,0 +1,88 @@
+package flows
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+)
+
+// A conversation has only the ids of files. Each request reads them again, as the user who asked.
+
+const (
+	maxFiles = 20 // in a request
+	// fileCopies is a file's cost in memory: its bytes, their base64, and the encoded request.
+	fileCopies      = 5
+	omittedFileNote = "(This message had an attachment that is not available.)"
+)
+
+// withFiles returns the messages with their files, and opens an account for their memory. A file
+// that can't be sent is an error in the current question, and becomes a note in an earlier one.
+func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *memory.Account) (
+	[]modelapi.Message, error,
+) {
+	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.askerID(), ident.RoleUser, ""))
+	messages, newestFirst := slices.Clone(g.History), slices.Sorted(maps.Keys(g.Files))
+	slices.Reverse(newestFirst)
+	g.omittedFiles, g.sentOldFiles = 0, false
+	for n, at := range newestFirst {
+		m, old := &messages[at], at != lastTurn(messages[:g.TurnStart])
+		if !old || !g.NoOldFiles && n < maxFiles {
+			file, err := g.readFile(ctx, api, g.Files[at], account)
+			switch {
+			case err == nil:
+				m.Files, g.sentOldFiles = []modelapi.File{file}, old
+				continue
+			case ctx.Err() != nil || !isRefusal(err) && !fault.Is(err, fault.Corruption):
+				return nil, err
+			case !old:
+				return nil, permanent(err)
+			}
+		}
+		m.Text = strings.TrimSpace(m.Text + textSeparator + omittedFileNote)
+		g.omittedFiles++
+	}
+	return messages, nil
+}
+
+func (g *generation) readFile(ctx context.Context, api modelapi.API, id string,
+	account *memory.Account,
+) (file modelapi.File, err error) {
+	asker, refused, err := g.stream.asker(g.run)
+	if refused != nil {
+		err = fault.New(fault.PermissionDenied, "a file is read as the user who wrote the triggering "+
+			"change, and this run has no such user, or may not act for them; write the row as a user")
+	}
+	if err != nil {
+		return file, err
+	}
+	found, err := g.stream.Wiring.OpenFile(ctx, asker,
+		cmp.Or(g.Into.Table.Namespace, g.run.namespace()), id)
+	if err != nil {
+		return file, err
+	}
+	// Half of the user's memory stays free, for the writes of the answer among other things.
+	room := min(modelapi.MaxFileBytes, account.Limit()/2/fileCopies) - account.Used()/fileCopies
+	switch {
+	case !api.Takes(found.Type):
+		return file, detail.WithReason(fault.New(fault.InvalidParameter, "model %s can't read a file "+
+			"of the type %.60q; attach another kind of file", g.Model, found.Type), detail.ModelFile)
+	case found.Size > room:
+		return file, detail.WithReason(fault.New(fault.PayloadTooLarge, "the file has %d bytes, over "+
+			"the limit of %d for a model; attach a smaller one", found.Size, room), detail.ModelFile)
+	}
+	if err := account.Grow(found.Size * fileCopies); err != nil {
+		return file, err
+	}
+	file = modelapi.File{Name: found.Name, MediaType: found.Type}
+	file.Data, err = io.ReadAll(found.Content)
+	return file, err
+}

@@ -1,0 +1,217 @@
+package flows
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// The turn of a step is what follows the selected messages in its conversation. The PARTS column
+// only shows the turn. Retries and fallbacks continue from the run, which no user can write.
+
+// failedTurnPrefix begins the name under which a run keeps a turn for a fallback step.
+const failedTurnPrefix = conversationPrefix + "FAILED/"
+
+func (c *conversation) turn() []modelapi.Message {
+	if c.TurnStart == 0 {
+		return nil
+	}
+	return slices.Clip(c.History[c.TurnStart:])
+}
+
+// setApproval notes the approval of call number n of the current round.
+func (c *conversation) setApproval(n int, a approvalPart) {
+	if c.Decisions == nil {
+		c.Decisions = make(map[int]approvalPart)
+	}
+	_, answered := c.pendingCalls()
+	c.Decisions[len(c.turn())-answered+n] = a
+}
+
+// checkPartsColumn fails unless the step has no PARTS, or they can be written.
+func checkPartsColumn(tables *catalog.Snapshot, ns ident.NamespaceID, g *ast.FlowGenerate) error {
+	if g.Parts == "" {
+		return nil
+	}
+	t, err := streamTable(tables, ns, &g.Into)
+	if err != nil {
+		return err
+	}
+	if at := t.Column(g.Parts); at < 0 || t.Columns[at].Type.Kind != value.JSON {
+		return permanent(fault.New(fault.InvalidParameter, "PARTS needs a JSON column, and %s.%s is "+
+			"not one; add one with ALTER TABLE", t.FullName(), g.Parts))
+	}
+	return nil
+}
+
+// startTurn is start for a step with PARTS. It continues a turn that has failed in the same row.
+func (g *generation) startTurn(ctx context.Context, id session.Identity) (err error) {
+	err = checkPartsColumn(g.stream.Catalog.Snapshot(), g.run.namespace(), g.FlowGenerate)
+	if err == nil {
+		g.RowKey, err = g.row.readKey(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var failed conversation
+	if err := failed.read(g.run.Outputs[g.failedTurnName()]); err != nil {
+		return err
+	}
+	if failed.Original == nil {
+		if err := g.writeParts(ctx); err != nil {
+			return err
+		}
+		if err = g.start(ctx, id); err == nil {
+			g.TurnStart = len(g.History)
+		}
+		return err
+	}
+	g.Original = failed.Original
+	if g.Label == "" {
+		g.ToolLabel = cmp.Or(failed.ToolLabel, g.ToolLabel)
+	}
+	if err := g.selectMessages(ctx, id); err != nil {
+		return err
+	}
+	for i, m := range failed.History {
+		if g.Schema != "" && m.Role == modelapi.RoleAssistant { // as in askForSchema
+			failed.History[i].Text = ""
+		}
+	}
+	g.TurnStart, g.History = len(g.History), append(g.History, failed.History...)
+	g.Text, g.Decisions, g.Rewrites = textOfTurn(failed.History), failed.Decisions, failed.Rewrites
+	if g.Rewrites {
+		return nil
+	}
+	return g.overwrite(ctx, g.Text)
+}
+
+// failedTurnName has the row as a hash, because an erasure doesn't look at names.
+func (g *generation) failedTurnName() string {
+	row := []string{string(cmp.Or(g.Into.Table.Namespace, g.run.namespace())),
+		string(g.Into.Table.Name), strings.ToLower(g.Parts)}
+	for _, c := range g.RowKey {
+		row = append(row, *cmp.Or(c.Text, new("")))
+	}
+	return fmt.Sprintf("%s%x", failedTurnPrefix, sha256.Sum256(fmt.Appendf(nil, "%q", row)))
+}
+
+// handOver keeps the turn of a failed step for a fallback, and removes it after any other end.
+func (g *generation) handOver(finish modelapi.FinishReason) error {
+	switch {
+	case g.TurnStart == 0:
+		return nil
+	case finish != finishError:
+		g.stream.mu.Lock()
+		defer g.stream.mu.Unlock()
+		g.stream.dropOutput(g.run, g.failedTurnName())
+		return nil
+	}
+	return g.put(g.failedTurnName(), &conversation{History: g.closedTurn(), Decisions: g.Decisions,
+		ToolLabel: g.ToolLabel, Original: g.Original, Rewrites: g.Rewrites}, false)
+}
+
+// writeParts shows the turn in the row, followed by the model's last message if there is one. A
+// stop is noticed by the next check of the row.
+func (g *generation) writeParts(ctx context.Context, last ...modelapi.Message) error {
+	if g.Parts == "" {
+		return nil
+	}
+	return g.row.setParts(ctx, g.Parts, partsOf(append(g.turn(), last...), g.Decisions))
+}
+
+// setParts sets a column, unless it has those parts or the row is gone.
+func (w *textWriter) setParts(ctx context.Context, column string, parts []part) error {
+	text, err := json.Marshal(parts)
+	if err != nil {
+		return err
+	}
+	table, _ := streamNames(w.target)
+	column, param := dialect.QuoteIdent(column), fmt.Sprintf("CAST($%d AS JSON)", len(w.params)+1)
+	return ignoreRowGone(w.update(ctx, "UPDATE "+table+" SET "+column+" = "+param+" WHERE "+w.where+
+		" AND NOT ("+column+" <=> "+param+")", string(text)))
+}
+
+// closedTurn returns the turn with a result for each call.
+func (g *generation) closedTurn() []modelapi.Message {
+	turn := g.turn()
+	calls, answered := g.pendingCalls()
+	for i, call := range calls[answered:] {
+		result := modelapi.Message{Role: modelapi.RoleTool, CallID: call.ID, IsError: true,
+			Text: notCalled}
+		if a := g.Decisions[len(turn)]; i == 0 && g.calling && !a.undecided() && !a.denied() {
+			result.Text = outcomeUnknown
+		}
+		turn = append(turn, result)
+	}
+	return turn
+}
+
+// closeParts writes the last parts of a turn that was stopped or has failed. It returns only an
+// error that another attempt may not have, since any other would hide why the turn ended.
+func (g *generation) closeParts(ctx context.Context, id session.Identity) error {
+	if g.TurnStart == 0 || g.Parts == "" {
+		return nil
+	}
+	err := ignoreRowGone(g.writeClosedTurn(ctx, id))
+	if err != nil && (isRefusal(err) || errors.As(err, new(errStuck))) {
+		g.stream.Logger.Warn("the last parts of a turn were refused", "flow", g.run.Name,
+			"run", g.run.ID, "code", codeOfFailure(err))
+		return nil
+	}
+	return err
+}
+
+// writeClosedTurn finds the row by its key, since a stop makes the step's condition false. It
+// leaves a row alone that was cleared or has another turn by now.
+func (g *generation) writeClosedTurn(ctx context.Context, id session.Identity) error {
+	w, err := g.stream.newTextWriter(g.run, id, &g.Into)
+	if err != nil {
+		return err
+	}
+	w.setCondition("TRUE", nil)
+	if err := w.addKey(g.RowKey); err != nil {
+		return err
+	}
+	cells, err := w.readColumns(ctx, g.Into.Column, g.Parts)
+	if err != nil {
+		return err
+	}
+	_, text, textErr := cells[0].decoded()
+	_, stored, err := cells[1].decoded()
+	if err = cmp.Or(textErr, err); err != nil || stored == "" {
+		return err
+	}
+	turn := g.closedTurn()
+	if strings.HasPrefix(g.Text, text) {
+		turn = append(turn, modelapi.Message{Text: textAfter(turn, text)})
+	}
+	parts := partsOf(turn, g.Decisions)
+	if len(parts) == 0 || firstCallID(parts) != firstCallID(parseParts(stored)) {
+		return nil
+	}
+	w.setCondition(fmt.Sprintf("%s AND %s <=> CAST($%d AS JSON)", w.where,
+		dialect.QuoteIdent(g.Parts), len(w.params)+1), append(w.params, value.NewText(stored)))
+	return w.setParts(ctx, g.Parts, parts)
+}
+
+func firstCallID(parts []part) (id string) {
+	for _, p := range parts {
+		id = cmp.Or(id, p.CallID)
+	}
+	return id
+}
