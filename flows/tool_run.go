@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -81,9 +82,15 @@ func (r *run) label() string {
 // admitToolRequest precedes each HTTP request of a tool. It marks the label first, so that neither
 // a crash nor a concurrent undo can miss the request.
 func (t *stream) admitToolRequest(ctx context.Context, r *run, id session.Identity) error {
-	if id.Group != "" { // only a statement checks that the asker is still a member
-		if _, err := t.sql(ctx, r, id, "SELECT 1"); err != nil {
+	if id.Group != "" { // a statement checks this only if it uses the group's rows
+		v := t.DB.View()
+		role, err := group.Reader{DB: t.DB}.Role(v, id.Group, id.Caller)
+		if v.Release(); err != nil {
 			return err
+		}
+		if role == "" {
+			return permanent(fault.New(fault.PermissionDenied, "the user who asked is not a member of "+
+				"the group, so the tool sends no request; cancel the run"))
 		}
 	}
 	return t.Wiring.NoteLabel(ctx, &row.Origin{Author: id.Caller, Label: r.label()},
