@@ -11,7 +11,9 @@ import (
 func TestGenerate_errorReasons(t *testing.T) {
 	t.Parallel()
 	a, alice := openAssistant(t, 0, nil), user("alice")
-	a.run(root, strings.Replace(answerFlow(theQuestion+intoAnswer+" ON ERROR CONTINUE"), "error_code", "error_code, STEP.a.error_reason", 1))
+	a.run(root, "ALTER TABLE shop.asks ADD COLUMN parts JSON")
+	a.run(root, strings.Replace(answerFlow(theQuestion+" INTO asks.answer PARTS parts WHERE id = NEW.id ON ERROR CONTINUE"),
+		"error_code", "error_code, STEP.a.error_reason", 1))
 	id := 0
 	for want, failure := range map[string]modeltest.Failure{
 		"INVALID_PARAMETER model_context_full":   {Status: 429, Message: "Request too large"},
@@ -33,7 +35,7 @@ func TestGenerate_stopsWhileWaitingForRetry(t *testing.T) {
 	for id, restart := range []bool{false, true} {
 		a.provider.Fail(modeltest.Failure{Status: 429, Header: http.Header{"Retry-After": {"3600"}}})
 		a.run(alice, askSQL(id))
-		const retrying = "SELECT COUNT(*) FROM system.flow_runs WHERE state = 'retrying'"
+		const retrying = "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'retrying'"
 		if a.eventually(root, retrying, "1"); restart {
 			a.restart()
 			a.eventually(root, retrying, "1")

@@ -44,6 +44,10 @@ func TestModel_Generate_Files(t *testing.T) {
 		refuses(with("application/zip", "PK"))
 		refuses(with("image/png", "damaged"))
 		refuses(with("image/png", modeltest.PNG+strings.Repeat("x", modelapi.MaxFileBytes)))
+		for status, message := range map[int]string{500: "image input is not supported", 400: "unsupported content[].type"} {
+			s.Fail(modeltest.Failure{Status: status, Message: message}) // as llama.cpp does
+			refuses(with("image/png", modeltest.PNG))
+		}
 		m.Name = modeltest.TextOnly
 		refuses(with("image/png", modeltest.PNG))
 	})
