@@ -161,7 +161,7 @@ func TestDecoder_keepAlive(t *testing.T) {
 		go func() {
 			for _, reason := range []string{"", "stop"} {
 				for range 15 {
-					time.Sleep(59 * time.Second)
+					<-time.After(59 * time.Second)
 					fmt.Fprint(w, ": waiting\n\n")
 				}
 				fmt.Fprint(w, events(choice("", reason)))

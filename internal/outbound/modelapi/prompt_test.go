@@ -24,7 +24,8 @@ func TestModel_Generate_Files(t *testing.T) {
 				t.Errorf("got %#v", err)
 			}
 		}
-		for mediaType, data := range map[string]string{"image/png": modeltest.PNG, "image/jpeg": modeltest.PNG, "application/pdf": modeltest.PDF} {
+		for mediaType, data := range map[string]string{"image/png": modeltest.PNG, "image/jpeg": modeltest.PNG,
+			"application/pdf": modeltest.PDF} {
 			p := with(mediaType, data)
 			if m.API == modelapi.Ollama && data == modeltest.PDF {
 				refuses(p)
