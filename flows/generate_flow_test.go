@@ -166,6 +166,7 @@ func TestFlowTool_argumentsAndResults(t *testing.T) {
 	s.run(root, "ALTER FLOW shop.search PAUSE")
 	s.search(alice, 20, "a")
 	s.answers(alice, 20, "Error: not called: the tool is turned off for now|stop 20 10 1")
+	s.eventually(alice, "SELECT 2 * COUNT(*) FROM shop.asks", fmt.Sprint(len(s.provider.Requests()))) // none was repeated
 }
 
 func TestFlowTool_definitions(t *testing.T) {

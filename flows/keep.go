@@ -137,11 +137,11 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 		return err
 	}
 	t.unpaid.Add(int64(len(w.Payload) / bytesPerRequest))
-	writes := append(also, w)
+	writes := also
 	if r.usedPage != nil {
 		writes = append(writes, *r.usedPage)
 	}
-	seq, err := t.writeRuns(writes, r)
+	seq, err := t.writeRuns(append(writes, w), r) // seq is that of the last write
 	if errors.Is(err, errRedo) {
 		return t.record(r, also...)
 	}
