@@ -93,7 +93,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     return call;
   }
   const noRows = (sql) => until(async () => (await server.rows(sql)).length === 0, `no rows for ${sql}`);
-  const tulips = "My sister loves <b>tulips</b>";
+  const tulips = "My sister loves tulips";
 
   await step("an answer streams, is charged by usage, and can't load or run anything", async () => {
     await ana.hasCredits(100);
@@ -237,7 +237,12 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     (await provider.nextCall()).finish("It is on your list.");
     (await ask(ana, "I have the milk already")).use("delete_note", ["Buy milk"]);
     await ana.sees("Delete note?");
+    await ana.page.mouse.move(0, 0);
     await ana.check("chat");
+    await ana.press("Forget");
+    await ana.press("Delete");
+    await ana.sees("Please wait for the answer");
+    await ana.press("Cancel");
     await ana.press("Approve");
     (await provider.nextCall()).finish("Deleted.");
     await ana.hasCredits(83);
@@ -262,8 +267,11 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.attach("Résumé #1.pdf", "application/pdf", pdf);
     const call = await ask(ana, "And this?");
     hasFile(call, pdf);
-    call.finish("An empty document.");
-    await ana.hasCredits(80);
+    call.send("An empty document.");
+    await ana.sees("An empty document.");
+    await ana.press("Stop");
+    await ana.sees("6 credits");
+    await ana.hasCredits(75);
     await ana.shows("a.file", ["Résumé #1.pdf"]);
     await ana.check("files");
     await ana.press("Delete chat");
@@ -275,7 +283,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("a failed answer says why, and is refunded", async () => {
     await ana.enter(tulips);
     const call = await ask(ana, "This one fails");
-    await ana.hasCredits(75);
+    await ana.hasCredits(70);
     call.refuse();
     await ana.sees("The answer failed. You got your credits back.");
     assert.match(readFileSync(join(server.dir, "log"), "utf8"), /there is no such model/);
@@ -283,14 +291,14 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     assert.doesNotMatch(JSON.stringify(next.body), /This one fails/);
     next.refuse(400, "content_filter", "the prompt was filtered");
     await ana.sees("content filter refused this");
-    await ana.hasCredits(80);
+    await ana.hasCredits(75);
   });
 
   await step("a question at the model's cap is refused and refunded", async () => {
     await server.sql("ALTER MODEL chat SET (daily_tokens = 1)");
     await ana.say("One too many");
     await ana.sees("has reached its usage limit");
-    await ana.hasCredits(80);
+    await ana.hasCredits(75);
     await server.sql("ALTER MODEL chat SET (daily_tokens = 5000000)");
   });
 
@@ -301,7 +309,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     assert.match(call.body.messages[0].content, /tulips/);
     assert.doesNotMatch(call.body.messages[0].content, /milk/);
     call.finish("Yellow ones.");
-    await ana.hasCredits(79);
+    await ana.hasCredits(74);
 
     await ana.enter(tulips);
     await ana.sees("Good to");
@@ -315,7 +323,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     const later = await ask(ana, "Which flowers again?");
     assert.doesNotMatch(JSON.stringify(later.body), /tulips/);
     later.finish("I don't know.");
-    await ana.hasCredits(78);
+    await ana.hasCredits(73);
   });
 
   await step("it answers promptly while its memory fails or hangs", async () => {
@@ -327,7 +335,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
       await ana.sees(`Only my memory is ${state}.`);
     }
     provider.embedder.state = "working";
-    await ana.hasCredits(76);
+    await ana.hasCredits(71);
   });
 
   let mobile;
@@ -336,15 +344,18 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await project.run(1, "grep", "-r", apiKey, "dist");
     mobile = await open(server.url, { viewport: phone, isMobile: true, hasTouch: true });
     await mobile.hasCredits(100);
-    const call = await ask(mobile, "Any flowers?");
-    assert.deepEqual(call.body.messages.map(({ content }) => content), ["You are a helpful assistant. Be brief.", "Any flowers?"]);
+    const call = await ask(mobile, "Any <b>flowers</b>?");
+    assert.deepEqual(call.body.messages.map(({ content }) => content), ["You are a helpful assistant. Be brief.", "Any <b>flowers</b>?"]);
     call.finish("Only for Ben.");
     await mobile.hasCredits(99);
     await mobile.shows(".answer, aside label", ["Only for Ben."]);
     await mobile.press("Chats");
-    await mobile.hasChats("Any flowers?");
+    await mobile.hasChats("Any <b>flowers</b>?");
     await mobile.check("drawer");
-    await ana.seesNo("Any flowers?");
+    await mobile.page.touchscreen.tap(360, 28); // beside the drawer, above the button Notes
+    await mobile.shows(":popover-open", []);
+    await mobile.press("Chats");
+    await ana.seesNo("Any <b>flowers</b>?");
   });
 
   await step("a guest keeps the account, and signs in on the phone", async () => {
@@ -361,7 +372,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await submit(mobile, "a wrong password");
     await mobile.page.getByRole("dialog").getByRole("alert").waitFor();
     await submit(mobile, "her own password");
-    await mobile.hasCredits(76);
+    await mobile.hasCredits(71);
     await mobile.press("Chats");
     await mobile.enter("Dinner on Friday");
     await mobile.press("Notes");
@@ -408,17 +419,17 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await server.sql(`CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);
     await server.sql("ALTER FLOW app.expire PAUSE");
     await ask(ana, "This one is cancelled");
-    await ana.hasCredits(71);
+    await ana.hasCredits(66);
     const [run] = await server.rows("SELECT run_id FROM system.flow_runs WHERE flow = 'app.answer' AND status = 'running'");
     await server.sql(`CANCEL FLOW RUN '${run.run_id}'`);
     await server.sql("ALTER FLOW app.expire RESUME");
-    await ana.hasCredits(76);
+    await ana.hasCredits(71);
 
     await server.sql("ALTER FLOW app.expire PAUSE");
     (await ask(ana, "This one is left open")).use("delete_note", ["Anything"], 10_000);
     await ana.sees("Delete note?");
     await server.sql("ALTER FLOW app.expire RESUME");
-    await ana.hasCredits(73);
+    await ana.hasCredits(68);
   });
 
   await step("after the data is deleted, the page starts over as a new guest", async () => {
@@ -435,7 +446,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("an empty or cut answer says so, and its question is not asked again", async () => {
     (await ask(ana, "Add milk")).finish("\n");
     await ana.sees("The model wrote no text.");
-    (await ask(ana, "Make a table")).finish("| a |\n|---|\n| b |", 100, "length");
+    (await ask(ana, "Make a table")).finish("| a |\n|---|\n| b |", 4000, "length"); // all of max_tokens
     await ana.sees("The answer was cut short.");
     await ana.shows(".answer td", ["b"]);
     const call = await ask(ana, "Go on");

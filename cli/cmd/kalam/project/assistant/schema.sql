@@ -38,7 +38,8 @@ CREATE FULLTEXT INDEX by_words ON app.turns (question, answer);
 CREATE VECTOR INDEX by_meaning ON app.turns (meaning);
 REVOKE INSERT, UPDATE ON app.turns FROM user;
 GRANT UPDATE (stopping, label, undone) ON app.turns TO user;
-CREATE POLICY finished ON app.turns FOR DELETE CHECK (state <> 'pending');
+CREATE POLICY finished ON app.turns FOR DELETE -- an open answer holds a copy of other turns
+  CHECK (OLD.state <> 'pending' AND NOT EXISTS (SELECT 1 FROM app.turns t WHERE t.state = 'pending'));
 
 -- Each user gets 100 credits, once, and can only read them.
 CREATE USER TABLE app.wallet (id INT PRIMARY KEY, credits INT NOT NULL);
@@ -120,7 +121,9 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   WHEN STEP.reply.error_reason <> '' UPDATE turns SET problem = STEP.reply.error_reason WHERE id = NEW.id;
   -- An answer costs 1 credit, and 1 more for each 5,000 tokens, also if it was stopped.
-  -- It is free if it failed without calling a tool.
+  -- It is free if it failed without calling a tool. After a stop, files can't be counted, and add 5.
+  STEP files WHEN STEP.reply.finish_reason = 'cancelled'
+    SELECT 5 AS fee FROM turns WHERE chat = NEW.chat AND file IS NOT NULL LIMIT 1;
   CALL app.settle(NEW.id,
     CASE WHEN STEP.reply.error_code = 'RATE_LIMIT_EXCEEDED' THEN 'capped'
          WHEN STEP.reply.finish_reason = 'error' THEN 'failed'
@@ -128,7 +131,7 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
          WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut'
          ELSE 'done' END,
     IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0, 0,
-       1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000))
+       1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
 ) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
 
 -- Ends a turn that is still open after an hour, for example because you cancelled its run.

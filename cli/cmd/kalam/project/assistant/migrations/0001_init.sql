@@ -54,7 +54,7 @@ REVOKE INSERT, UPDATE, DELETE ON `app`.`chats` FROM user;
 GRANT UPDATE (`title`) ON `app`.`chats` TO user;
 REVOKE INSERT, UPDATE ON `app`.`turns` FROM user;
 GRANT UPDATE (`label`, `stopping`, `undone`) ON `app`.`turns` TO user;
-CREATE POLICY `finished` ON `app`.`turns` FOR DELETE TO user, reader, writer, admin CHECK (state <> 'pending');
+CREATE POLICY `finished` ON `app`.`turns` FOR DELETE TO user, reader, writer, admin CHECK (OLD.state <> 'pending' AND NOT EXISTS (SELECT 1 FROM turns t WHERE t.state = 'pending'));
 REVOKE INSERT, UPDATE, DELETE ON `app`.`wallet` FROM user;
 CREATE PROCEDURE app.add_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Adds a note or task to the list.'
   DO (INSERT INTO notes (title) VALUES (note) RETURNING title);
@@ -99,7 +99,7 @@ CREATE PROCEDURE app.settle(turn BIGINT, outcome TEXT, price INT) DO (
 );
 
 USE `app`;
-CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
+CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
   STEP reply GENERATE USING chat MESSAGES (
     WITH recent AS ( -- the chat's last turns, except those that failed without calling a tool
       SELECT id, question, file, answer, parts, undone FROM turns
@@ -124,7 +124,9 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   WHEN STEP.reply.error_reason <> '' UPDATE turns SET problem = STEP.reply.error_reason WHERE id = NEW.id;
   -- An answer costs 1 credit, and 1 more for each 5,000 tokens, also if it was stopped.
-  -- It is free if it failed without calling a tool.
+  -- It is free if it failed without calling a tool. After a stop, files can't be counted, and add 5.
+  STEP files WHEN STEP.reply.finish_reason = 'cancelled'
+    SELECT 5 AS fee FROM turns WHERE chat = NEW.chat AND file IS NOT NULL LIMIT 1;
   CALL app.settle(NEW.id,
     CASE WHEN STEP.reply.error_code = 'RATE_LIMIT_EXCEEDED' THEN 'capped'
          WHEN STEP.reply.finish_reason = 'error' THEN 'failed'
@@ -132,21 +134,20 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
          WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut'
          ELSE 'done' END,
     IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0, 0,
-       1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000))
+       1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
 ) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
 
--- Ends a turn that is still open after an hour, for example because you cancelled its run.
-CREATE FLOW app.expire ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0))
+CREATE FLOW `app`.`expire` ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0))
   WITH (keep_texts = false);
 
--- Removes the rest of a deleted turn. With keep_texts = false, finished runs have no copy either.
-CREATE FLOW app.forget ON DELETE OF app.turns DO (
+CREATE FLOW `app`.`forget` ON DELETE OF app.turns DO (
   DELETE FROM chats WHERE id = OLD.chat AND NOT EXISTS (SELECT 1 FROM turns WHERE chat = OLD.chat);
   UPDATE chats SET opening = (SELECT LEFT(question, 80) FROM turns WHERE chat = OLD.chat ORDER BY id LIMIT 1)
     WHERE id = OLD.chat;
   WHEN OLD.file IS NOT NULL
     DELETE FROM user_files WHERE id = OLD.file AND NOT EXISTS (SELECT 1 FROM turns WHERE file = OLD.file)
 ) WITH (keep_texts = false);
+
 GRANT EXECUTE ON PROCEDURE `app`.`ask` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`open_wallet` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`send` TO user;

@@ -4,7 +4,7 @@ import { Answer } from "./Answer";
 import { Attachment } from "./Attachment";
 import { Changes } from "./Changes";
 import type { TurnRow } from "./Chat";
-import { call, q } from "./db";
+import { call, forget } from "./db";
 import { Copy } from "./ui/Copy";
 import { Dialog } from "./ui/Dialog";
 import { IconButton } from "./ui/IconButton";
@@ -47,7 +47,7 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
         </Dialog>
       )}
       {dialog === "forget" && (
-        <Dialog title="Forget this question?" action="Delete" onSubmit={() => q.deleteFrom("turns").where("id", "=", id).execute()} onClose={close}>
+        <Dialog title="Forget this question?" action="Delete" onSubmit={() => forget("id", id)} onClose={close}>
           <p>This deletes it for good, with its answer{file && " and file"}. Your notes and other answers stay.</p>
         </Dialog>
       )}
