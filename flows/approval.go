@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -19,8 +20,8 @@ import (
 
 // A call of a tool WITH APPROVAL makes its run wait until there is a decision. Invariants:
 //
-//   - The call and its approval are stored in the run before the row shows them. The parts are
-//     never read back, so writing them changes neither.
+//   - The call and its approval are stored in the run before the row shows them. Writing the
+//     parts changes neither, but may mislead the user, so the run then asks again under a new id.
 //   - A decision is a page of the run that is inserted once, by the statement or by the expiry; see
 //     approval_decide.go. It needs no worker, so it is accepted while the run is queued or paused.
 //   - The decision is copied into the run before the call is made. So a restored run without one
@@ -58,6 +59,8 @@ func (a approval) denied(reason string) *approval {
 	return &a
 }
 
+func (r *run) newApprovalID() string { return r.ID + "." + rand.Text()[:approvalTokenLength] }
+
 func runOfApproval(id string) string {
 	run, _, _ := strings.Cut(id, ".")
 	return run
@@ -71,8 +74,8 @@ func (g *generation) awaitApproval(ctx context.Context, tool ast.ProcedureRef,
 	r := g.run
 	ctx, cancel := r.withTimeout(ctx)
 	defer cancel()
-	switch a, timeout := r.Approval, g.Approvals[tool.Name]; {
-	case a == nil || a.Call != g.toolCallKey(n):
+	if r.Approval == nil || r.Approval.Call != g.toolCallKey(n) {
+		timeout := g.FlowGenerate.Approvals[tool.Name]
 		if timeout == 0 {
 			return "", nil
 		}
@@ -80,8 +83,6 @@ func (g *generation) awaitApproval(ctx context.Context, tool ast.ProcedureRef,
 			return refused, err
 		}
 		err = g.requestApproval(ctx, tool, n, g.stream.Now().Add(timeout))
-	case a.pending() && runOfApproval(a.ID) != r.ID:
-		err = g.requestApproval(ctx, tool, n, a.Expires)
 	}
 	if err == nil && r.Approval.pending() {
 		err = g.takeDecision(ctx, tool, n)
@@ -115,8 +116,50 @@ func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef,
 	if err != nil {
 		return err
 	}
-	return g.storeApproval(ctx, n, &approval{ID: g.run.ID + "." + rand.Text()[:approvalTokenLength],
-		Call: g.toolCallKey(n), Tool: hash, Expires: expires.UTC()})
+	return g.storeApproval(ctx, n, &approval{ID: g.run.newApprovalID(), Call: g.toolCallKey(n),
+		Tool: hash, Expires: expires.UTC()})
+}
+
+// renewApproval gives a pending approval a new id, which voids any decision on the old one, if the
+// run was restored or the row misrepresents the call. It must precede an attempt's writeParts.
+func (g *generation) renewApproval(ctx context.Context) error {
+	t, r := g.stream, g.run
+	calls, n := g.pendingCalls()
+	if !r.Approval.pending() || n == len(calls) || g.Parts == "" {
+		return nil
+	}
+	renewed := *r.Approval
+	if runOfApproval(renewed.ID) == r.ID {
+		cells, err := g.row.readColumns(ctx, g.Parts)
+		if err != nil || showsCall(cells[0].textual(), renewed.ID, calls[n]) {
+			return err
+		}
+		decided, err := t.readDecision(t.id, renewed.ID)
+		if err != nil || decided != nil && !*decided.Approved {
+			return err
+		}
+	}
+	renewed.ID = r.newApprovalID()
+	return g.storeApproval(ctx, n, &renewed)
+}
+
+// showsCall reports whether some part has an approval's id, and each such part has the call's tool
+// and arguments. It decodes as a browser does: unlike a struct, a map respects the case of names.
+func showsCall(parts, id string, call modelapi.ToolCall) (shown bool) {
+	var list []map[string]any
+	var input any
+	// Whatever can't be decoded stays nil, on both sides.
+	_ = json.Unmarshal([]byte(parts), &list)
+	_ = json.Unmarshal(jsonOrString(call.Arguments), &input)
+	for _, p := range list {
+		if a, _ := p["approval"].(map[string]any); a["id"] != id {
+			continue
+		}
+		if shown = p["type"] == "tool-"+call.Name && reflect.DeepEqual(p["input"], input); !shown {
+			break
+		}
+	}
+	return shown
 }
 
 // takeDecision copies the decision on the pending approval into the run, or returns an errWait.

@@ -25,6 +25,9 @@ type decisionRequest struct {
 // maxApprovalIDBytes is more than any id has, and keeps the name of its page valid.
 const maxApprovalIDBytes = 100
 
+var errDecidesForUser = fault.New(fault.PermissionDenied, "a tool call can't be approved or "+
+	"denied in a flow or with EXECUTE AS USER; send it from the client of the user who asked")
+
 // errNoApproval does not tell another user whether the id exists.
 func errNoApproval(id string) error {
 	return fault.New(fault.NotFound, "no tool call %.100q is waiting for your approval; it may have "+
@@ -35,8 +38,7 @@ func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideTo
 	*statement.Answer, error,
 ) {
 	if w, ok := c.Runner.(statementWriter); !ok || w.Depth() != 0 || c.Statement.As != "" {
-		return nil, fault.New(fault.PermissionDenied, "%s can't run in a flow or with EXECUTE AS USER; "+
-			"send it from the client of the user who asked", c.Statement.Kind)
+		return nil, errDecidesForUser
 	}
 	_, shard, _, ok := parseRunID(runOfApproval(n.ID))
 	if !ok || len(n.ID) > maxApprovalIDBytes || !strings.Contains(n.ID, ".") {

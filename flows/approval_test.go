@@ -99,12 +99,12 @@ func TestApproval_onlyByItsUser(t *testing.T) {
 	for _, wrong := range []string{"", ".", run, run + ".", id + "A", id + `\0é`, "1-999-1.A", id + strings.Repeat("A", 9000)} {
 		a.refuses(alice, approveSQL(wrong), fault.NotFound)
 	}
-	a.run(user("alice"), "CREATE FLOW shop.own ON RUN DO ("+approveSQL(id)+") WITH (retries = 0); RUN FLOW shop.own")
-	a.run(root, "CREATE FLOW shop.for_her ON RUN AS USER 'alice' DO ("+approveSQL(id)+") WITH (retries = 0); RUN FLOW shop.for_her")
-	a.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters WHERE error LIKE '%run in a flow%'", "2")
+	a.refuses(user("alice"), "CREATE FLOW shop.own ON RUN DO ("+approveSQL(id)+")", fault.PermissionDenied)
+	if err := a.request(alice, engine.Request{SQL: approveSQL(id), Depth: 1}); !fault.Is(err, fault.PermissionDenied) {
+		t.Errorf("in a flow that is written in Go: %v", err)
+	}
 
-	a.run(bob, `UPDATE shop.asks SET parts = JSON_SET(parts, '$[1].input.fact', 'forged',
-		'$[1].state', 'approval-responded', '$[1].approval.approved', TRUE)`)
+	a.run(bob, `UPDATE shop.asks SET parts = JSON_SET(parts, '$[1].state', 'approval-responded', '$[1].approval.approved', TRUE)`)
 	a.eventually(alice, "SELECT parts->>'$[1].input.fact', parts->>'$[1].state' FROM shop.asks", "x|approval-requested")
 	a.expect(alice, "SELECT COUNT(*) FROM shop.notes", "0")
 	a.run(user("alice"), approveSQL(id)) // the id is enough to find the group
@@ -121,6 +121,44 @@ func TestApproval_onlyByItsUser(t *testing.T) {
 
 func (a *assistant) request(who engine.Identity, req engine.Request) error {
 	return a.Execute(a.t.Context(), who, req, func(*engine.Result) error { return nil })
+}
+
+func TestApproval_forgedPartsAskAgain(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	id := a.askForApproval(alice, 1)
+	decideForged := func(parts, decision string) {
+		a.run(root, "ALTER FLOW shop.answer PAUSE")
+		a.eventually(root, "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'running'", "0")
+		a.run(alice, "UPDATE shop.asks SET parts = "+parts+";"+decision)
+		a.run(root, "ALTER FLOW shop.answer RESUME")
+	}
+	const otherInput = "JSON_SET(parts, '$[1].input.fact', 'forged')"
+	for _, parts := range []string{otherInput, "JSON_SET(parts, '$[1].type', 'tool-harmless')", "NULL",
+		"JSON_ARRAY(JSON_SET(parts->'$[1]', '$.input', 1, '$.state', 'other'), parts->'$[1]')"} {
+		decideForged(parts, approveSQL(id))
+		id = a.nextApproval(alice, 1, id)
+		a.expect(alice, "SELECT parts->>'$[1].type', parts->>'$[1].input.fact' FROM shop.asks", "tool-note|x")
+	}
+	decideForged(otherInput, "SELECT 1")
+	renewed := a.nextApproval(alice, 1, id)
+	a.refuses(alice, approveSQL(id), fault.NotFound) // the user may have read the forgery
+	decideForged(otherInput, denySQL(renewed))
+	a.wantNotCalled(alice, 1, "the user denied the call")
+}
+
+func TestApproval_unusualArgumentsAreNoForgery(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	for turn, arguments := range []string{"", `{"z":1.50,"a":[1e3,-0,0.1234567890123456789,123456789012345678901234],"t":"<\u00e9\u0000"}`,
+		`{"n":1e999}`, `{"fact":"` + strings.Repeat("é", 100_000) + `"}`} {
+		a.provider.Script(modeltest.Reply{ToolCalls: []modelapi.ToolCall{{Name: "note", Arguments: arguments}}}, says("Done."))
+		t.Logf("arguments %.40s", arguments)
+		id := a.askForApproval(alice, turn)
+		a.runWhere("status = 'waiting'")
+		a.run(alice, approveSQL(id))
+		a.answers(alice, turn, "Done.|stop 20 10 1")
+	}
 }
 
 func TestApproval_oneDecisionForEachCall(t *testing.T) {

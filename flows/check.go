@@ -193,6 +193,8 @@ func (s *Service) checkStatement(names *nameResolver, text string, mustQuery boo
 	case len(all) != 1 || all[0].Kind.Info().Class == dialect.Transaction:
 		return fault.New(fault.Unsupported,
 			"a step must be a single statement, and can't begin or end a transaction")
+	case all[0].Kind == dialect.ApproveToolCall || all[0].Kind == dialect.DenyToolCall:
+		return errDecidesForUser
 	case mustQuery && all[0].Kind != dialect.Select:
 		clause := "FOR EACH"
 		if names.version.Steps[names.step].Generate != nil {

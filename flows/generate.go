@@ -157,6 +157,9 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 	if err := g.begin(ctx, id); err != nil || g.Finish != "" {
 		return g.Finish, err
 	}
+	if err := g.renewApproval(ctx); err != nil {
+		return "", err
+	}
 	for resumed := true; ; resumed = false {
 		if err := g.writeParts(ctx); err != nil {
 			return "", err

@@ -24,6 +24,9 @@ func TestValues_replaceTheStringsOfEveryKind(t *testing.T) {
 		"EXECUTE AS USER 'x' (ALTER USER 'x' SET EMAIL 'x@example.com')",
 	}
 	for _, k := range dialect.Kinds() {
+		if k.Kind == dialect.ApproveToolCall || k.Kind == dialect.DenyToolCall { // no flow may have them
+			continue
+		}
 		if aString.MatchString(k.Example) && k.Kind != dialect.CreateFlow { // NEW is the inner flow's there
 			steps = append(steps, k.Example)
 		}

@@ -18,7 +18,7 @@ func TestServer_configuresNoModels(t *testing.T) {
 func TestServer_approvesNoToolCalls(t *testing.T) {
 	t.Parallel()
 	root := connect(t, servertest.WithMessages(t, withWrites), servertest.Root(), "")
-	for _, sql := range []string{"APPROVE TOOL CALL $1", "; deny /* */ tool\ncall ?", "EXECUTE IN GROUP 'g' (APPROVE TOOL CALL $1)"} {
+	for _, sql := range []string{"APPROVE TOOL CALL $1", "deny /* */ tool\ncall ?", "EXECUTE IN GROUP 'g' (APPROVE TOOL CALL $1)"} {
 		for _, tool := range []string{"execute", "query"} {
 			root.fails("PERMISSION_DENIED", tool, args{"sql": sql, "params": []any{"1-1-1.A"}})
 		}
