@@ -109,7 +109,8 @@ func uniqueID(used map[string]bool, id string) string {
 
 // jsonOrString returns text as it is if a JSON column accepts it at the depth of a part's member.
 func jsonOrString(text string) json.RawMessage {
-	if _, err := value.Parse(value.JSON, "[["+text+"]]"); err == nil && json.Valid([]byte(text)) {
+	_, err := value.Parse(value.JSON, "[["+text+"]]")
+	if err == nil && json.Unmarshal([]byte(text), new(any)) == nil { // SQL refuses 1e999 too
 		return json.RawMessage(text)
 	}
 	return value.AppendJSONString(nil, strings.ToValidUTF8(text, "\uFFFD"))

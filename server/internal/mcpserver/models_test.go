@@ -23,4 +23,5 @@ func TestServer_approvesNoToolCalls(t *testing.T) {
 			root.fails("PERMISSION_DENIED", tool, args{"sql": sql, "params": []any{"1-1-1.A"}})
 		}
 	}
+	root.fails("TABLE_NOT_FOUND", "execute", args{"sql": "INSERT INTO chat.missing VALUES ('approve tool call')"})
 }
