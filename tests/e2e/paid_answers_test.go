@@ -75,7 +75,7 @@ func (w *paidWorkspace) serveModel(out http.ResponseWriter, r *http.Request) {
 	}
 	select {
 	case <-w.finish:
-		fmt.Fprintf(out, piece+"data: [DONE]\n\n", question)
+		fmt.Fprintf(out, piece+`data: {"choices":[{"finish_reason":"stop"}]}`+"\n\ndata: [DONE]\n\n", question)
 	case <-r.Context().Done():
 	}
 }
