@@ -105,62 +105,6 @@ export interface NewTurns {
   undone?: boolean;
 }
 
-/** A row of app.user_files: Files. Their contents are at /v1/files. */
-export interface UserFiles {
-  /** TEXT */
-  id: string;
-  /** TEXT */
-  path: string | null;
-  /** TEXT */
-  name: string | null;
-  /** TEXT */
-  content_type: string | null;
-  /** BIGINT */
-  size: string | null;
-  /** BIGINT */
-  uploaded: string | null;
-  /** TEXT */
-  sha256: string | null;
-  /** TEXT */
-  storage: string | null;
-  /** TIMESTAMP */
-  created_at: string | null;
-  /** TIMESTAMP */
-  updated_at: string | null;
-  /** TEXT */
-  created_by: string | null;
-  /** JSON */
-  metadata: Json | null;
-}
-
-/** Values for inserting a row into app.user_files */
-export interface NewUserFiles {
-  /** TEXT */
-  id: string;
-  /** TEXT */
-  path?: string | null;
-  /** TEXT */
-  name?: string | null;
-  /** TEXT */
-  content_type?: string | null;
-  /** BIGINT */
-  size?: string | number | bigint | null;
-  /** BIGINT */
-  uploaded?: string | number | bigint | null;
-  /** TEXT */
-  sha256?: string | null;
-  /** TEXT */
-  storage?: string | null;
-  /** TIMESTAMP */
-  created_at?: string | Date | null;
-  /** TIMESTAMP */
-  updated_at?: string | Date | null;
-  /** TEXT */
-  created_by?: string | null;
-  /** JSON */
-  metadata?: Json | null;
-}
-
 /** A row of app.wallet */
 export interface Wallet {
   /** INT */
