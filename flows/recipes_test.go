@@ -10,15 +10,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 )
 
-// createRecipes creates the schema of the recipes in docs/reference/details/background.md and some of their flows, which call the mock.
+// createRecipes creates the schema of the recipes in docs/background/recipes.md and some of their flows, which call the mock.
 func (a *mockAPI) createRecipes(names ...string) {
 	a.t.Helper()
-	blocks := sqlBlocks(a.t, "reference/details/background.md", "recipe")
+	blocks := sqlBlocks(a.t, "background/recipes.md", "recipe")
 	a.run(root, blocks[0])
 	for _, name := range names {
 		at := slices.IndexFunc(blocks, func(sql string) bool { return strings.HasPrefix(sql, "CREATE FLOW chat."+name+" ") })
 		if at < 0 {
-			a.t.Fatalf("docs/reference/details/background.md has no recipe %s", name)
+			a.t.Fatalf("docs/background/recipes.md has no recipe %s", name)
 		}
 		a.run(root, strings.ReplaceAll(blocks[at], "https://push.example.com", a.url))
 	}
