@@ -31,7 +31,7 @@ func TestRequest_largeBatchShrinks(t *testing.T) {
 			})
 			f.insertTexts(alice, "notes", "text", 400)
 			f.awaitFilled(alice, "notes")
-			if n := f.sent("text"); n > 1000 { // splitting each batch of 64 would send 1,168
+			if n := f.sent("text"); n > 900 { // a rate limit causes about 750, or 1,000 if new batches stay large
 				t.Errorf("%d texts were sent for 400 rows", n)
 			}
 		})
