@@ -28,11 +28,21 @@ func pages() ([]page, error) {
 	}, nil
 }
 
+// rightsOf shows the first case of each kind of statement. It passes over cases
+// on all owners' rows, which would suggest that users can't run the statement.
 func rightsOf(rows []rights.Row) page {
-	p := page{file: "rights.md", title: "Rights", intro: "Who can run which statements. A test " +
-		"checks every row against a running server.\n\n" + strings.Join(rights.Legend(), "\n\n")}
+	p := page{file: "rights.md", title: "Rights", intro: "This page shows one tested example of " +
+		"each statement, and [Statements](statements.md) gives the rule for who can run it. " +
+		"[The full matrix](../../tests/e2e/rights/matrix.txt) also covers other kinds of tables " +
+		"and other users' rows, in the same notation. A test checks all of it against a running " +
+		"server.\n\n" + strings.Join(rights.Legend(), "\n\n")}
 	columns := append([]string{"statement"}, rights.Callers[:]...)
+	shown := map[string]bool{}
 	for _, r := range rows {
+		if shown[r.Kind] || strings.Contains(r.SQL, ".*.") {
+			continue
+		}
+		shown[r.Kind] = true
 		sql := r.SQL
 		if r.Socket {
 			sql = "ws " + sql
@@ -44,7 +54,7 @@ func rightsOf(rows []rights.Row) page {
 		for _, want := range r.Want {
 			cells = append(cells, rights.Word(want))
 		}
-		p.addRow(r.Kind, columns, cells)
+		p.addRow("", columns, cells)
 	}
 	return p
 }
