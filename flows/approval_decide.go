@@ -30,8 +30,9 @@ var errDecidesForUser = fault.New(fault.PermissionDenied, "a tool call can't be 
 
 // errNoApproval does not tell another user whether the id exists.
 func errNoApproval(id string) error {
-	return fault.New(fault.NotFound, "no tool call %.100q is waiting for your approval; it may have "+
-		"been decided, have expired or be another user's, so read approval.id from the parts again", id)
+	return fault.New(fault.NotFound, "no tool call %.100q is waiting for your approval; if your "+
+		"turn's parts have a new approval.id, send that; otherwise the call was decided or its run "+
+		"has ended, so ask your question again", id)
 }
 
 func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideToolCall) (

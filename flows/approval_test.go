@@ -134,8 +134,8 @@ func TestApproval_forgedPartsAskAgain(t *testing.T) {
 		a.run(root, "ALTER FLOW shop.answer RESUME")
 	}
 	const otherInput = "JSON_SET(parts, '$[1].input.fact', 'forged')"
-	for _, parts := range []string{otherInput, "JSON_SET(parts, '$[1].type', 'tool-harmless')", "NULL",
-		"JSON_ARRAY(JSON_SET(parts->'$[1]', '$.input', 1, '$.state', 'other'), parts->'$[1]')"} {
+	for _, parts := range []string{otherInput, "JSON_SET(parts, '$[1].type', 'tool-harmless')", "JSON_REMOVE(parts, '$[1]')",
+		"JSON_ARRAY(parts->'$[0]', JSON_SET(parts->'$[1]', '$.input', 1, '$.state', 'other'), parts->'$[1]')"} {
 		decideForged(parts, approveSQL(id))
 		id = a.nextApproval(alice, 1, id)
 		a.expect(alice, "SELECT parts->>'$[1].type', parts->>'$[1].input.fact' FROM shop.asks", "tool-note|x")
@@ -242,7 +242,10 @@ func TestApproval_changesMeanwhile(t *testing.T) {
 
 	id = a.askForApproval(alice, 3)
 	a.cancel(strings.Split(id, ".")[0])
-	a.refuses(alice, approveSQL(id), fault.NotFound)
+	if err := a.request(alice, engine.Request{SQL: approveSQL(id)}); !fault.Is(err, fault.NotFound) ||
+		!strings.Contains(err.Error(), "ask your question again") {
+		t.Errorf("after CANCEL: %v", err)
+	}
 
 	id = a.askForApproval(alice, 4)
 	a.run(root, approvalFlow("note")) // the run keeps its version

@@ -98,7 +98,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 		of = c.Table
 		e, rows, err = p.eventOf(c)
 	}
-	if err != nil || !ok || v.skipsUndo(&e) {
+	if err != nil || !ok || v.skipsUndo(&e) || v.isAnswered(&e) {
 		return nil, err
 	}
 	r := f.run(runID(f, t.origin(e.Seq), e.Seq), e)

@@ -40,7 +40,7 @@ var generateColumns = []string{
 
 // partsColumns are those of a step with PARTS.
 var partsColumns = slices.Concat(generateColumns,
-	[]string{"error_reason", "omitted_turns", "omitted_files"})
+	[]string{"error_reason", "omitted_turns", "omitted_files", "replaced"})
 
 func resultColumns(step *ast.FlowGenerate) []string {
 	if step.Parts != "" {
@@ -61,6 +61,7 @@ type generation struct {
 	// calling is set if the first call without a result may have been sent.
 	calling    bool
 	mustAnswer bool // see askForSchema
+	replaced   bool // see reopenRow
 
 	// These describe the latest request.
 	omittedFiles int
@@ -98,7 +99,8 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 	case ctx.Err() != nil && t.ctx.Err() == nil: // only the run was cancelled
 		return nil, cmp.Or(g.closeParts(t.ctx, id), err)
 	case errors.Is(err, errRowGone):
-		return g.output(finishCancelled, nil), cmp.Or(g.closeParts(ctx, id), g.handOver(finishCancelled))
+		err = cmp.Or(g.closeParts(ctx, id), g.handOver(finishCancelled))
+		return g.output(finishCancelled, nil), err
 	case ctx.Err() != nil || !t.failsForGood(r, err):
 		return nil, err
 	}
@@ -138,7 +140,7 @@ func (g *generation) output(finish modelapi.FinishReason, failure error) record 
 		value.NewBigInt(g.OutputTokens), value.NewBigInt(g.ToolCalls), value.NewText(g.Text),
 		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel),
 		result.TextOrNull(string(detail.ReasonOf(failure))), value.NewBigInt(int64(g.OmittedTurns)),
-		value.NewBigInt(int64(g.omittedFiles))}
+		value.NewBigInt(int64(g.omittedFiles)), value.NewBool(g.replaced)}
 	if failure != nil {
 		values[5] = value.NewText(string(codeOfFailure(failure)))
 		values[6] = value.NewText(fault.Excerpt(failure.Error(), maxErrorBytes))
@@ -210,7 +212,10 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 		return err
 	}
 	g.row.check = g.checkAsker
-	if err := g.row.open(ctx); err != nil {
+	if err = g.row.open(ctx); err == nil && g.Parts != "" && g.TurnStart > 0 {
+		err = g.requireClaim(ctx, g.row)
+	}
+	if err != nil {
 		return err
 	}
 	switch {

@@ -3,6 +3,8 @@ package flows
 import (
 	"cmp"
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -141,6 +143,15 @@ func (c *conversation) shorten() bool {
 	return omit > 0
 }
 
+// mayBeAboutFiles reports whether a failed request is worth repeating with fewer files. Providers
+// have many ways to refuse one, including a status 500 for each attempt.
+func (g *generation) mayBeAboutFiles(err error) bool {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.status == http.StatusInternalServerError && g.stream.failsForGood(g.run, err)
+	}
+	return fault.Is(err, fault.InvalidParameter)
+}
+
 // askWithinContext is ask, repeated with less of the earlier turns while they are in the way.
 func (g *generation) askWithinContext(ctx context.Context) (modelapi.Answer, error) {
 	for before, wasCut := g.Text, false; ; {
@@ -151,8 +162,8 @@ func (g *generation) askWithinContext(ctx context.Context) (modelapi.Answer, err
 		case reason == detail.ModelContextFull && g.shorten():
 		case err == nil && answer.ContextFull && !wasCut && g.shorten():
 			wasCut = true // only once, since it is paid for, and the model may never stop
-		case g.sentOldFiles && !g.NoOldFiles && fault.Is(err, fault.InvalidParameter):
-			g.NoOldFiles = true // providers have many ways to refuse a file
+		case g.sentOldFiles && !g.NoOldFiles && g.mayBeAboutFiles(err):
+			g.NoOldFiles = true
 		default:
 			return answer, err
 		}

@@ -1,12 +1,15 @@
 package flows
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -84,5 +87,25 @@ func (g *generation) readFile(ctx context.Context, api modelapi.API, id string,
 	}
 	file = modelapi.File{Name: found.Name, MediaType: found.Type}
 	file.Data, err = io.ReadAll(found.Content)
-	return file, err
+	return file, cmp.Or(err, checkContent(api, file))
+}
+
+// checkContent refuses a file that is not what its type says. A refusal of the whole request would
+// not tell which file it is about, so all earlier ones would be left out.
+func checkContent(api modelapi.API, f modelapi.File) error {
+	const pdfHeaderWithin = 1024
+	want, ok := "text in UTF-8", false
+	switch found := http.DetectContentType(f.Data); {
+	case strings.HasPrefix(f.MediaType, "text/"):
+		ok = utf8.Valid(f.Data)
+	case strings.HasPrefix(f.MediaType, "image/"):
+		want, ok = "a PNG or JPEG image", strings.HasPrefix(found, "image/") && api.Takes(found)
+	default:
+		want, ok = "a PDF", bytes.Contains(f.Data[:min(len(f.Data), pdfHeaderWithin)], []byte("%PDF-"))
+	}
+	if ok {
+		return nil
+	}
+	return detail.WithReason(fault.New(fault.InvalidParameter, "the file is not %s; save it in that "+
+		"format, and attach it again", want), detail.ModelFile)
 }

@@ -3,7 +3,9 @@ package flows
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -87,7 +89,7 @@ func (g *generation) callFlow(tool ast.ProcedureRef, call modelapi.ToolCall,
 		return "", "", errCircle
 	}
 	child.ID = r.childIDFor(child.Flow, g.toolCallKey(n))
-	child.Tool = &toolCall{Label: g.ToolLabel, DropTexts: t.dropsTexts(r)}
+	child.Tool = &toolCall{ID: g.stableCallID(call, n), Label: g.ToolLabel, DropTexts: t.dropsTexts(r)}
 	child.Outputs = map[string]record{askerOutput: r.Outputs[askerOutput]}
 	child.setPayer(asker.PaidBy())
 	earlier, err := t.readRun(t.id, child.ID) // if its result could not be stored
@@ -104,6 +106,13 @@ func (g *generation) callFlow(tool ast.ProcedureRef, call modelapi.ToolCall,
 		}
 	}
 	return g.awaitFlow()
+}
+
+// stableCallID returns the originalID of a tool's run. Its own id has the number of its flow, which
+// a restore changes. The arguments count, since the model may make another call after a restore.
+func (g *generation) stableCallID(call modelapi.ToolCall, n int) string {
+	sum := sha256.Sum256([]byte(g.toolCallKey(n) + " " + call.Name + " " + argumentsOf(call)))
+	return fmt.Sprintf("%s-%x", g.run.originalID(), sum[:8])
 }
 
 func (t *stream) setChild(r *run, id string) {

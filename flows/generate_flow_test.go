@@ -146,6 +146,8 @@ func TestFlowTool_argumentsAndResults(t *testing.T) {
 	for i, c := range []struct{ steps, q, want string }{
 		{s.request(), "a", "Status 200\na"},
 		{s.request(), "huge", "too large to show."},
+		{strings.Replace(s.request(), "${key}", "${unset}", 1), "x",
+			"Error: not called: the tool lacks a secret, which the app's developer has to set"},
 		{s.request(), "broken", "Error: The service answered with status 502. " + mayHaveActed},
 		{"SELECT EVENT.q UNION ALL SELECT 'b'", "a", `[{"q":"a"},{"q":"b"}]`},
 		{"DELETE FROM notes", "a", `{"affected":2}`},
@@ -364,6 +366,23 @@ func TestFlowTool_restore(t *testing.T) {
 	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe")
 	s.answers(alice, 1, "Error: The call was interrupted. "+mayHaveActed+"|stop 20 10 1")
 	s.eventually(alice, "SELECT body FROM shop.notes", "slow")
+	s.expectCalls(1)
+}
+
+func TestFlowTool_sameWebhookIDAfterRestore(t *testing.T) {
+	t.Parallel()
+	s, alice := openSearcher(t, nil), user("alice")
+	s.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"');"+
+		"ALTER TABLE shop.asks ADD COLUMN parts JSON;"+approvalFlow("FLOW search WITH APPROVAL"))
+	s.search(alice, 1, "x")
+	id := s.nextApproval(alice, 1, "")
+	s.completes("BACKUP NAMESPACE shop TO STORAGE safe")
+	s.run(alice, approveSQL(id))
+	s.eventually(alice, "SELECT body FROM shop.notes", "x")
+	s.run(root, "DROP NAMESPACE shop CASCADE")
+	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe")
+	s.run(alice, approveSQL(s.nextApproval(alice, 1, id)))
+	s.eventually(alice, "SELECT body FROM shop.notes", "x")
 	s.expectCalls(1)
 }
 

@@ -14,6 +14,7 @@ import (
 // part is a part of the AI SDK's UIMessage; see docs/format/message-parts.md.
 type part struct {
 	Type     string          `json:"type"`
+	Turn     string          `json:"turn,omitempty"` // see generate_claim.go
 	State    string          `json:"state,omitempty"`
 	Text     *string         `json:"text,omitempty"`
 	Metadata json.RawMessage `json:"providerMetadata,omitempty"`

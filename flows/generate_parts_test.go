@@ -316,11 +316,24 @@ func TestParts_files(t *testing.T) {
 		{upload(c.alice, "a.pdf", "application/pdf", modeltest.PDF+strings.Repeat(" ", modelapi.MaxFileBytes)),
 			"error 0 0 PAYLOAD_TOO_LARGE model_file"},
 		{"", "stop 0 4"},
-		{upload(c.alice, "damaged.png", "image/png", "no image"), "error 0 5 INVALID_PARAMETER model_file"},
+		{upload(c.alice, "damaged.png", "image/png", "no image"), "error 0 0 INVALID_PARAMETER model_file"},
+		{upload(c.alice, "image.pdf", "application/pdf", modeltest.PNG), "error 0 0 INVALID_PARAMETER model_file"},
 		{image, "stop 0 6"},
 	} {
 		c.ask(i+2, "and this?", test.file)
 		c.has(i+2, "outcome", test.outcome)
+	}
+	c.run(c.alice, "DELETE FROM shop.turns WHERE id > 1")
+	c.ask(10, "Latin-1", upload(c.alice, "a.csv", "text/csv", "caf\xe9"))
+	c.has(10, "outcome", "error 0 0 INVALID_PARAMETER model_file")
+	broken := modeltest.Failure{Status: http.StatusInternalServerError}
+	c.provider.Fail(broken)
+	c.ask(11, "a retry keeps the image", "")
+	c.has(11, "outcome", "stop 0 1")
+	for i, failures := range [][]modeltest.Failure{{broken, broken}, {{Status: http.StatusBadRequest}}} {
+		c.provider.Fail(failures...)
+		c.ask(12+i, "the image is left out", "")
+		c.has(12+i, "outcome", "stop 0 2")
 	}
 	c.run(c.alice, "DELETE FROM shop.turns WHERE id > 1")
 	c.run(root, "REVOKE SELECT ON shop.user_files FROM user")

@@ -71,10 +71,10 @@ func (g *generation) startTurn(ctx context.Context, id session.Identity) (err er
 	if err := failed.read(g.run.Outputs[g.failedTurnName()]); err != nil {
 		return err
 	}
+	if err := g.claimRow(ctx, partsOf(failed.History, failed.Decisions)); err != nil {
+		return err
+	}
 	if failed.Original == nil {
-		if err := g.writeParts(ctx); err != nil {
-			return err
-		}
 		if err = g.start(ctx, id); err == nil {
 			g.TurnStart = len(g.History)
 		}
@@ -131,7 +131,7 @@ func (g *generation) writeParts(ctx context.Context, last ...modelapi.Message) e
 	if g.Parts == "" {
 		return nil
 	}
-	return g.row.setParts(ctx, g.Parts, partsOf(append(g.turn(), last...), g.Decisions))
+	return g.row.setParts(ctx, g.Parts, g.withTurnID(partsOf(append(g.turn(), last...), g.Decisions)))
 }
 
 // setParts sets a column, unless it has those parts or the row is gone.
@@ -164,7 +164,7 @@ func (g *generation) closedTurn() []modelapi.Message {
 // closeParts writes the last parts of a turn that was stopped or has failed. It returns only an
 // error that another attempt may not have, since any other would hide why the turn ended.
 func (g *generation) closeParts(ctx context.Context, id session.Identity) error {
-	if g.TurnStart == 0 || g.Parts == "" {
+	if g.RowKey == nil || g.Parts == "" {
 		return nil
 	}
 	err := ignoreRowGone(g.writeClosedTurn(ctx, id))
@@ -176,42 +176,18 @@ func (g *generation) closeParts(ctx context.Context, id session.Identity) error 
 	return err
 }
 
-// writeClosedTurn finds the row by its key, since a stop makes the step's condition false. It
-// leaves a row alone that was cleared or has another turn by now.
 func (g *generation) writeClosedTurn(ctx context.Context, id session.Identity) error {
-	w, err := g.stream.newTextWriter(g.run, id, &g.Into)
+	w, err := g.reopenRow(ctx, id)
+	if err != nil || g.TurnStart == 0 {
+		return err
+	}
+	text, err := w.read(ctx)
 	if err != nil {
-		return err
-	}
-	w.setCondition("TRUE", nil)
-	if err := w.addKey(g.RowKey); err != nil {
-		return err
-	}
-	cells, err := w.readColumns(ctx, g.Into.Column, g.Parts)
-	if err != nil {
-		return err
-	}
-	_, text, textErr := cells[0].decoded()
-	_, stored, err := cells[1].decoded()
-	if err = cmp.Or(textErr, err); err != nil || stored == "" {
 		return err
 	}
 	turn := g.closedTurn()
 	if strings.HasPrefix(g.Text, text) {
 		turn = append(turn, modelapi.Message{Text: textAfter(turn, text)})
 	}
-	parts := partsOf(turn, g.Decisions)
-	if len(parts) == 0 || firstCallID(parts) != firstCallID(parseParts(stored)) {
-		return nil
-	}
-	w.setCondition(fmt.Sprintf("%s AND %s <=> CAST($%d AS JSON)", w.where,
-		dialect.QuoteIdent(g.Parts), len(w.params)+1), append(w.params, value.NewText(stored)))
-	return w.setParts(ctx, g.Parts, parts)
-}
-
-func firstCallID(parts []part) (id string) {
-	for _, p := range parts {
-		id = cmp.Or(id, p.CallID)
-	}
-	return id
+	return w.setParts(ctx, g.Parts, g.withTurnID(partsOf(turn, g.Decisions)))
 }

@@ -64,17 +64,20 @@ func (w *textWriter) addKey(key []cell) error {
 	if err != nil || len(names) != len(key) { // the table was replaced
 		return cmp.Or(err, errRowGone)
 	}
-	where, params := w.where, w.params
 	for i, name := range names {
 		v, err := key[i].value()
 		if err != nil {
 			return err
 		}
-		params = append(params, v)
-		where += fmt.Sprint(" AND ", dialect.QuoteIdent(name), " = $", len(params))
+		w.narrow(dialect.QuoteIdent(name)+" =", v)
 	}
-	w.setCondition(where, params)
 	return nil
+}
+
+// narrow adds a comparison to the condition, given its text up to the value.
+func (w *textWriter) narrow(comparison string, v value.Value) {
+	w.setCondition(fmt.Sprint(w.where, " AND ", comparison, " $", len(w.params)+1),
+		append(w.params, v))
 }
 
 func (w *textWriter) readColumns(ctx context.Context, names ...string) (cells []cell, err error) {

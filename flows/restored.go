@@ -96,6 +96,9 @@ func (r *run) restoredResult(key string) *exec.Result {
 
 // originalID returns the id that steps and other services know the run by.
 func (r *run) originalID() string {
+	if r.Tool != nil {
+		return cmp.Or(r.Tool.ID, r.ID)
+	}
 	if r.Restored != nil {
 		return r.Restored.ID
 	}

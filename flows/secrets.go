@@ -79,6 +79,8 @@ type secretValues struct {
 	used    map[string]string
 }
 
+var errNoSecret = errStuck{"the flow has no secret"}
+
 // get returns a secret that must exist.
 func (v *secretValues) get(name string) (string, error) {
 	text, err := v.service.secret(v.flow, name)
@@ -86,8 +88,8 @@ func (v *secretValues) get(name string) (string, error) {
 		return "", err
 	}
 	if text == "" {
-		return "", errStuck{fmt.Sprintf("the flow has no secret %s; set it with ALTER FLOW ... "+
-			"SET (secret_%[1]s = '...')", name)}
+		return "", fmt.Errorf("%w %s; set it with ALTER FLOW ... SET (secret_%[2]s = '...')",
+			errNoSecret, name)
 	}
 	if v.used == nil {
 		v.used = make(map[string]string)

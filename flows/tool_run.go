@@ -23,6 +23,7 @@ import (
 // toolCall marks a run that a model has started; see generate_flow.go. Its SQL runs as its asker.
 // The flow's creator lends it only the HTTP steps, whose hosts are constants.
 type toolCall struct {
+	ID        string `json:"id,omitempty"` // see stableCallID
 	Label     string `json:"label,omitempty"`
 	DropTexts bool   `json:"drop_texts,omitempty"` // inherited from the parent's flow
 }
@@ -136,12 +137,18 @@ func (r *run) toolFailure() string {
 		return "The call was cancelled. " + mayHaveActed
 	case hasStatus:
 		return fmt.Sprintf("The service answered with status %d. %s", status.status, mayHaveActed)
+	case errors.Is(r.failure, errNoSecret) && r.Attempts == 1 && !r.isPastAnEffect():
+		return "not called: the tool lacks a secret, which the app's developer has to set"
 	case !r.isToolRefusal(r.failure):
 		return "The call failed. " + mayHaveActed
-	case slices.ContainsFunc(r.of.Steps[:r.Step], func(s ast.FlowStep) bool { return hasEffect(&s) }):
+	case r.isPastAnEffect():
 		return "The call's first steps took effect, and then: " + fault.From(r.failure).Message
 	}
 	return fault.From(r.failure).Message
+}
+
+func (r *run) isPastAnEffect() bool {
+	return slices.ContainsFunc(r.of.Steps[:r.Step], func(s ast.FlowStep) bool { return hasEffect(&s) })
 }
 
 // toolOutput returns what the model gets of a completed run.
