@@ -106,7 +106,11 @@ func (g *generation) checkArguments(tool ast.ProcedureRef, call modelapi.ToolCal
 	if err := wire.DecodeStrict([]byte(argumentsOf(call)), &members); err != nil {
 		return "not called: " + fault.From(err).Message, nil
 	}
-	return g.stream.Models.CheckToolArguments(toolName(g.run.namespace(), tool), call.Arguments)
+	params, found, err := g.stream.Models.ToolParams(toolName(g.run.namespace(), tool))
+	if found {
+		_, refused = g.stream.Models.ToolArguments(params, call.Arguments)
+	}
+	return refused, err
 }
 
 func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef, n int,

@@ -150,8 +150,12 @@ func TestApproval_forgedPartsAskAgain(t *testing.T) {
 func TestApproval_unusualArgumentsAreNoForgery(t *testing.T) {
 	t.Parallel()
 	a, alice := openApprovals(t, nil), user("alice")
-	for turn, arguments := range []string{"", `{"z":1.50,"a":[1e3,-0,0.1234567890123456789,123456789012345678901234],"t":"<\u00e9\u0000"}`,
-		`{"n":1e999}`, `{"fact":"` + strings.Repeat("é", 100_000) + `"}`} {
+	for turn, test := range [][2]string{{"", ""},
+		{"z DECIMAL(3, 1), a JSON, b DOUBLE, t TEXT",
+			`{"z":1.50,"a":[1e3,-0,0.1234567890123456789],"b":123456789012345678901234,"t":"<\u00e9\u0000"}`},
+		{"fact LONGTEXT", `{"fact":"` + strings.Repeat("é", 100_000) + `"}`}} {
+		a.run(root, "CREATE OR REPLACE PROCEDURE shop.note("+test[0]+") DO (SELECT 1)")
+		arguments := test[1]
 		a.provider.Script(modeltest.Reply{ToolCalls: []modelapi.ToolCall{{Name: "note", Arguments: arguments}}}, says("Done."))
 		t.Logf("arguments %.40s", arguments)
 		id := a.askForApproval(alice, turn)
@@ -159,6 +163,18 @@ func TestApproval_unusualArgumentsAreNoForgery(t *testing.T) {
 		a.run(alice, approveSQL(id))
 		a.answers(alice, turn, "Done.|stop 20 10 1")
 	}
+}
+
+func TestApproval_notForUnusableArguments(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	a.run(root, "CREATE OR REPLACE PROCEDURE shop.note(n DECIMAL(10, 2)) DO (SELECT n)")
+	for turn, arguments := range []string{`{"n":1.999}`, `{"N":"1.999"}`, `{"n":"many"}`, `{"other":1}`, `{"n":1e999}`} {
+		a.provider.Script(modeltest.Reply{ToolCalls: []modelapi.ToolCall{{Name: "note", Arguments: arguments}}}, says("Done."))
+		a.run(alice, askSQL(turn))
+		a.answers(alice, turn, "Done.|stop 20 10 1")
+	}
+	a.expect(alice, "SELECT DISTINCT parts->>'$[1].state' FROM shop.asks", "output-error")
 }
 
 func TestApproval_oneDecisionForEachCall(t *testing.T) {

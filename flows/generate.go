@@ -282,7 +282,7 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 	r.callPaid = unanswered
 	t.mu.Unlock()
 	if failure, ok := errors.AsType[*modelapi.Error](err); ok && ctx.Err() == nil {
-		err = modelFailure(failure, model.Fault(failure))
+		err = g.modelFailure(failure, model.Fault(failure))
 	}
 	return answer, err
 }
@@ -314,11 +314,12 @@ func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
 }
 
 // modelFailure returns err in the form that makes stream.judge follow the provider's advice.
-func modelFailure(failure *modelapi.Error, err error) error {
+func (g *generation) modelFailure(failure *modelapi.Error, err error) error {
 	if !fault.Is(err, fault.ModelUnavailable) {
 		return permanent(err)
 	}
-	return &statusError{error: err, status: failure.Status, retryAfter: failure.RetryAfter}
+	return &statusError{error: err, status: failure.Status, retryAfter: failure.RetryAfter,
+		userWaits: g.Parts != ""}
 }
 
 // modelCaller returns who calls the model: the flow with its rights, at the cost of its payer.

@@ -145,6 +145,7 @@ func TestFlowTool_argumentsAndResults(t *testing.T) {
 	s.run(root, "REVOKE INSERT ON shop.mails FROM user")
 	for i, c := range []struct{ steps, q, want string }{
 		{s.request(), "a", "Status 200\na"},
+		{s.request() + "; SELECT STEP.r.body AS found", "huge", `[{"found":"xxxx`},
 		{s.request(), "huge", "too large to show."},
 		{strings.Replace(s.request(), "${key}", "${unset}", 1), "x",
 			"Error: not called: the tool lacks a secret, which the app's developer has to set"},
@@ -163,7 +164,7 @@ func TestFlowTool_argumentsAndResults(t *testing.T) {
 			t.Errorf("%s: the model got %.300q, want %q", c.steps, got, c.want)
 		}
 	}
-	s.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "1")
+	s.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "2")
 	s.refuses(root, "RETRY FLOW shop.search", fault.InvalidParameter)
 	s.run(root, "ALTER FLOW shop.search PAUSE")
 	s.search(alice, 20, "a")
@@ -252,7 +253,8 @@ func TestFlowTool_stop(t *testing.T) {
 
 func TestFlowTool_lostRights(t *testing.T) {
 	t.Parallel()
-	for _, change := range []string{"ALTER GROUP 'team' DROP MEMBER 'bob'", "ALTER USER 'bob' ACCOUNT LOCK", "ERASE USER 'bob'"} {
+	for _, change := range []string{"ALTER GROUP 'team' DROP MEMBER 'bob'", "ALTER USER 'bob' ACCOUNT LOCK", "ERASE USER 'bob'",
+		"ALTER GROUP 'team' SET MEMBER 'bob' ROLE reader"} {
 		t.Run(change, func(t *testing.T) {
 			t.Parallel()
 			s := openSearcher(t, nil)

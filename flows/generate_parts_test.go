@@ -268,6 +268,15 @@ func TestParts_fullContext(t *testing.T) {
 	c.sent("user:short")
 }
 
+func TestParts_busyProviderUsesUpRetries(t *testing.T) {
+	t.Parallel()
+	c := openTurnChat(t, nil)
+	busy := modeltest.Failure{Status: http.StatusTooManyRequests}
+	c.provider.Fail(busy, busy)
+	c.ask(1, "one", "")
+	c.has(1, "outcome", "error 0 0 MODEL_UNAVAILABLE")
+}
+
 func TestParts_areOptIn(t *testing.T) {
 	t.Parallel()
 	a, alice := openAssistant(t, 0, nil), user("alice")
@@ -365,6 +374,7 @@ func TestGenerate_schema(t *testing.T) {
 	}{
 		{[]modeltest.Reply{{Text: []string{"Wait."}, ToolCalls: notes("a")}, says(`{"n":1}`)}, `{"n":1}|stop 20 10 1`},
 		{[]modeltest.Reply{says("Two."), says("```json\n{\"n\":2}\n```")}, `{"n":2}|stop 20 10 0`},
+		{[]modeltest.Reply{says(`{"n":"x","n":1}`), says(`{"n":4}`)}, `{"n":4}|stop 20 10 0`},
 		{[]modeltest.Reply{says("x"), says(`{"n":"3"}`)}, `{"n":"3"}|error 20 10 0 PRECONDITION_FAILED`},
 		{[]modeltest.Reply{{Text: []string{"{"}, Finish: modelapi.FinishLength}}, `{|error 10 5 0 PRECONDITION_FAILED`},
 	} {

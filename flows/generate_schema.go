@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
@@ -135,7 +137,9 @@ func (g *generation) checkAnswer(text string, finish modelapi.FinishReason) erro
 		return permanent(err)
 	}
 	var instance any
-	if err = json.Unmarshal([]byte(text), &instance); err == nil {
+	// Readers disagree on which of two members with one name counts.
+	err = cmp.Or(json.Unmarshal([]byte(text), &instance), wire.DecodeStrict([]byte(text), new(any)))
+	if err == nil {
 		err = schema.Validate(instance)
 	}
 	if err != nil {

@@ -169,6 +169,9 @@ func toolResult(ctx context.Context, res *exec.Result) (string, error) {
 			text = append(text, ',')
 		}
 		if text = appendRow(text, res, row); len(text) > maxToolResultBytes {
+			if end == 1 { // an empty array would say that nothing was found
+				return fault.Excerpt(string(text), maxToolResultBytes) + resultIsCut, nil
+			}
 			text, incomplete = text[:end], true
 			break
 		}

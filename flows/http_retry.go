@@ -21,6 +21,7 @@ type statusError struct {
 	error
 	status     int
 	retryAfter time.Duration // 0 if the response names no time
+	userWaits  bool          // free retries with a growing backoff would take too long
 }
 
 // Unwrap returns the error with its code.
@@ -36,7 +37,7 @@ func (e *statusError) isFinal(v *Version) bool {
 
 // isBusy reports whether the service asks to be called again later.
 func (e *statusError) isBusy() bool {
-	return e.status == http.StatusTooManyRequests ||
+	return e.status == http.StatusTooManyRequests && (e.retryAfter > 0 || !e.userWaits) ||
 		e.status == http.StatusServiceUnavailable && e.retryAfter > 0
 }
 

@@ -89,8 +89,8 @@ func (t *stream) admitToolRequest(ctx context.Context, r *run, id session.Identi
 		if v.Release(); err != nil {
 			return err
 		}
-		if role == "" {
-			return permanent(fault.New(fault.PermissionDenied, "the user who asked is not a member of "+
+		if !role.Writes() {
+			return permanent(fault.New(fault.PermissionDenied, "the user who asked is not a writer in "+
 				"the group, so the tool sends no request; cancel the run"))
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -17,19 +18,26 @@ import (
 // CheckToolArguments returns a refusal for the model if an argument of a procedure may have lost
 // digits, and so could select the wrong row. It leaves all other mistakes to the CALL.
 func (s *Service) CheckToolArguments(name, arguments string) (refusal string, err error) {
+	params, _, err := s.ToolParams(name)
+	return refuseInexact(params, arguments), err
+}
+
+// ToolParams returns the parameters of a procedure, and whether it exists.
+func (s *Service) ToolParams(name string) (params []ast.ProcedureParam, found bool, err error) {
 	var d procedure.Definition
 	seq, err := s.deps.Tables.Get(catalog.KeptProcedures, name, &d)
 	if seq == 0 || err != nil {
-		return "", err
+		return nil, false, err
 	}
 	p, err := d.Compile()
 	if err != nil {
-		return "", err
+		return nil, false, err
 	}
-	return refuseInexact(p.Params, arguments), nil
+	return p.Params, true, nil
 }
 
 // ToolArguments converts a model's arguments as CALL ... USING does, or returns a refusal for it.
+// It never rounds an exact number, since a user may approve the one that the model has sent.
 func (*Service) ToolArguments(params []ast.ProcedureParam, arguments string) (
 	args []value.Value, refusal string,
 ) {
@@ -44,7 +52,26 @@ func (*Service) ToolArguments(params []ast.ProcedureParam, arguments string) (
 	if err != nil {
 		return nil, fault.From(err).Message
 	}
+	var members map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(arguments), &members) // fails only if there are none
+	for member, raw := range members {
+		for i, param := range params {
+			if strings.ToLower(member) == param.Name && isRounded(param.Type.Kind, raw, args[i]) {
+				return nil, fmt.Sprintf("not called: argument %s would be rounded to %s; send a value "+
+					"that fits %s", param.Name, args[i].Text(), param.TypeText)
+			}
+		}
+	}
 	return args, ""
+}
+
+func isRounded(kind value.Kind, sent json.RawMessage, converted value.Value) bool {
+	if kind == value.Float32 || kind == value.Float64 || kind == value.Text {
+		return false
+	}
+	before, isNumber := new(big.Rat).SetString(strings.Trim(string(sent), `" `))
+	after, ok := new(big.Rat).SetString(converted.Text())
+	return isNumber && ok && before.Cmp(after) != 0
 }
 
 func refuseInexact(params []ast.ProcedureParam, arguments string) string {
