@@ -85,6 +85,7 @@ test("why is it slow?", async (t) => {
   await subscribe("ana", timeline);
   await subscribe("ana", "select message, emoji, who from chat.reactions where who = 'ana'");
   await send("ana", search, "+17");
+  await send("ana", "select id as hit from messages where match (text) against (?)", "17");
   await send("ben", "CALL reactions_to(1)");
   await send("ana", "DELETE FROM messages ORDER BY id LIMIT 1");
   await server.sql("SELECT EMBED('meaning', 'hello')");
@@ -117,7 +118,7 @@ test("why is it slow?", async (t) => {
 
   await t.test("requests, live queries, writes and steps have their plans", async () => {
     for (const [text, step] of [
-      ["RANK()", "All rows of chat.messages"], ["as replies", "by by_thread"], ["snippet(", "Word search in"],
+      ["RANK()", "All rows of chat.messages"], ["as replies", "by by_thread"], ["as hit", "Word search in"],
       ["where who = ?", "All rows of chat.reactions, filter who = ?"], ["DELETE FROM messages", "Limit: ?"],
       ["DELETE FROM chat.messages WHERE thread", "by by_thread: thread = ?"], ["SELECT emoji", "Range of chat.reactions"],
       ["INSERT INTO messages", "There is no plan"],
@@ -126,6 +127,12 @@ test("why is it slow?", async (t) => {
       await see(dialog(page), step);
       await click(dialog(page), "Close");
     }
+    // The search of all groups is a scan on a node that lacks the group's shard.
+    await openPlan(page, "snippet(");
+    await see(dialog(page), "Top rows");
+    assert.match(await dialog(page).innerText(), /Word search in|filter MATCH/);
+    assert.doesNotMatch(await dialog(page).innerText(), /An index may help/);
+    await click(dialog(page), "Close");
   });
 
   await t.test("recent activity leaves out what happened earlier", async () => {

@@ -295,8 +295,17 @@ func includes(e, part *expr.Expr) (found bool) {
 	return found
 }
 
+func searchesWords(filter *expr.Expr) (found bool) {
+	filter.Walk(func(e *expr.Expr) bool {
+		found = found || e.Match() != nil
+		return !found
+	})
+	return found
+}
+
 func (e *explainer) suggest(op *rel.Scan) {
-	if len(op.Suggestion) == 0 {
+	// A word search scans groups that are on other nodes, and no index would change that.
+	if len(op.Suggestion) == 0 || slices.ContainsFunc(op.Filters, searchesWords) {
 		return
 	}
 	names := slices.Clone(op.Suggestion)
