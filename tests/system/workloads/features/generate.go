@@ -22,12 +22,18 @@ func generate(root *actor) script {
 		"(INSERT INTO notes VALUES (word, CURRENT_USER()) RETURNING token)")
 	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO writer")
 	root.exec("CREATE MODEL @_chat WITH (api = 'openai', url = '%s/v1', name = 'n')", origin)
-	root.exec("CREATE FLOW @.answer ON INSERT OF @.asks DO (STEP a GENERATE USING @_chat " +
-		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) INTO asks.answer " +
-		"PARTS parts WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
-		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', " +
-		"owner_concurrency = 8)")
-	decided, lookedUp := approvals(root), flowTools(root, origin)
+	decided, lookedUp := approvals(root), script{during: func() {}, after: func() {}}
+	var parts, hasParts string // the previous release has neither parts nor flows as tools
+	if root.env.Upgraded() {
+		lookedUp, parts = flowTools(root, origin), "PARTS parts"
+		hasParts = " AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token " +
+			"AND parts->>'$[4].text' = CONCAT('I noted ', token)"
+	}
+	root.exec("CREATE FLOW @.answer ON INSERT OF @.asks DO (STEP a GENERATE USING @_chat "+
+		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) INTO asks.answer "+
+		"%s WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, "+
+		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', "+
+		"owner_concurrency = 8)", parts)
 	const maxAsks = 100 // stays within limits.user.model_calls
 	return script{
 		before: decided.before,
@@ -45,9 +51,7 @@ func generate(root *actor) script {
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes "+
-				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana' "+
-				"AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token "+
-				"AND parts->>'$[4].text' = CONCAT('I noted ', token)")
+				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana'%s", hasParts)
 		},
 	}
 }

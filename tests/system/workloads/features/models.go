@@ -58,6 +58,7 @@ func models(root *actor) script {
 		},
 		last: func() {
 			root.shows("openai", "SHOW MODELS")
+			root.await(1, "SELECT COUNT(TRY_EMBED('@_mini', 'abc'))")
 			root.exec("DROP MODEL @_mini")
 			root.exec("DROP MODEL IF EXISTS @_capped")
 		},
