@@ -93,6 +93,7 @@ func (d *migrationDiff) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	from.FindFlowSecrets(migrate.Statements(files))
 	plan, err := d.compare(from, to)
 	if err != nil {
 		return err

@@ -53,6 +53,24 @@ func TestKalam_migrate_diff(t *testing.T) {
 	k.want(0, "4 migrations applied", "", "", "migrate", filepath.Join(dir, "migrations"))
 }
 
+func TestKalam_migrate_flow_secret(t *testing.T) {
+	t.Parallel()
+	s, dir := testkit.Start(t), t.TempDir()
+	s.Process(t)
+	k := newKalam(t, "PATH="+filepath.Dir(testkit.Binary(t, "kalamdb-server")), "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
+	schema := "CREATE NAMESPACE app STRICT; CREATE FLOW app.f ON RUN DO (WAIT '1m');"
+	for _, name := range []string{"A", "B"} { // B is added to an unchanged flow
+		schema += "ALTER FLOW app.f SET (secret_" + name + " = ?);"
+		writeFile(t, filepath.Join(dir, "schema.sql"), schema)
+		k.want(0, "wrote", "", "", "migrate", "diff", "edit", dir)
+		k.want(0, "already match", "", "", "migrate", "diff", "edit", dir)
+		variable := "KALAM_FLOW_APP_F_SECRET_" + name
+		k.want(1, "", variable, "", "migrate", filepath.Join(dir, "migrations"))
+		writeFile(t, filepath.Join(dir, ".env"), variable+"=key")
+		k.want(0, "applied", "using "+variable+" from .env", "", "migrate", filepath.Join(dir, "migrations"))
+	}
+}
+
 func TestKalam_migrate_diff_stops_halfway(t *testing.T) {
 	t.Parallel()
 	s, dir := testkit.Start(t), t.TempDir()

@@ -44,7 +44,7 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if plan.Getenv, err = s.getenv(); err != nil {
+	if plan.Getenv, err = localserver.Getenv(s.Project); err != nil {
 		return "", err
 	}
 	if err := s.applyPlan(ctx, plan); err != nil {
@@ -103,7 +103,7 @@ func describe(plan *schemadiff.Plan, before *schemadiff.Schema) string {
 	return report
 }
 
-var secretVariable = regexp.MustCompile(`^KALAM_(MODEL|WEBHOOK)_(\w+)_SECRET$`)
+var secretVariable = regexp.MustCompile(`^KALAM_(MODEL|WEBHOOK|FLOW)_(\w+)_SECRET`)
 
 // setSecrets sends the secrets that the schema refers to. A plan would miss a new value, because
 // the server does not reveal the old one.
@@ -115,11 +115,19 @@ func (s *session) setSecrets(ctx context.Context, getenv func(string) string) er
 	for _, step := range whole.Steps {
 		variable, _ := secretparam.Find(step.SQL)
 		m := secretVariable.FindStringSubmatch(variable)
-		if m == nil || getenv(variable) == "" {
+		if m == nil {
 			continue
 		}
-		sql := "ALTER MODEL " + sqltext.Ident(m[2]) + " SET (secret = ?)"
-		if m[1] == "WEBHOOK" {
+		sql := step.SQL
+		switch {
+		case getenv(variable) == "":
+			if m[1] == "FLOW" { // unlike the others, it may never have had a value
+				s.printf("warning: %s is not set; add it to .env", variable)
+			}
+			continue
+		case m[1] == "MODEL":
+			sql = "ALTER MODEL " + sqltext.Ident(m[2]) + " SET (secret = ?)"
+		case m[1] == "WEBHOOK":
 			sql = strings.Replace(step.SQL, "CREATE", "CREATE OR REPLACE", 1)
 		}
 		if _, err := s.db.server.Root.Exec(ctx, sql, getenv(variable)); err != nil {
@@ -127,17 +135,6 @@ func (s *session) setSecrets(ctx context.Context, getenv func(string) string) er
 		}
 	}
 	return nil
-}
-
-// getenv returns a function that looks in the environment and in .env.
-func (s *session) getenv() (func(string) string, error) {
-	env, err := localserver.Environ(s.Project)
-	values := make(map[string]string)
-	for _, entry := range env {
-		name, value, _ := strings.Cut(entry, "=")
-		values[name] = value
-	}
-	return func(name string) string { return values[name] }, err
 }
 
 // writeTypes writes the file even if it is unchanged. A page that imports it then reloads, which

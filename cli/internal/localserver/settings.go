@@ -38,6 +38,17 @@ var envEntry = regexp.MustCompile(`^[ \t]*(?:#.*|(?:export[ \t]+)?([\w.-]+)[ \t]
 
 var envEscapes = strings.NewReplacer(`\n`, "\n", `\"`, `"`, `\\`, `\`)
 
+// Getenv returns a function that looks in the environment and in .env.
+func Getenv(project string) (func(string) string, error) {
+	env, err := Environ(project)
+	values := make(map[string]string)
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		values[name] = value
+	}
+	return func(name string) string { return values[name] }, err
+}
+
 // Environ returns the variables of the project's .env, followed by those of this process. The last
 // entry for a name counts. Without a project, it leaves out the server's settings.
 func Environ(project string) ([]string, error) {

@@ -38,7 +38,7 @@ type Options struct {
 	AllowDataLoss bool
 	// SkipChecks leaves out the check of syntax, the rehearsal and the search for drift.
 	SkipChecks bool
-	// Getenv returns the secrets of models and webhooks. The default is os.Getenv.
+	// Getenv returns the secrets of models, webhooks and flows. The default is os.Getenv.
 	Getenv func(name string) string
 }
 

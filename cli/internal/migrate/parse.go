@@ -29,6 +29,16 @@ func (s *step) isTransaction() bool { return len(s.statements) > 1 }
 
 func (s *step) line() int { return s.statements[0].Line }
 
+// Statements returns the statements of the files, in order.
+func Statements(files []*File) (all []shell.Statement) {
+	for _, f := range files {
+		for _, s := range f.steps {
+			all = append(all, s.statements...)
+		}
+	}
+	return all
+}
+
 // checksumOf returns the checksum of the file's first n steps.
 func (f *File) checksumOf(n int) string {
 	if n == 0 {

@@ -203,6 +203,7 @@ func (c *comparison) programs() {
 			c.emit(p, o.id, "CREATE OR REPLACE "+o.text)
 			c.warnOfWaitingRuns(old)
 		}
+		c.flowSecrets(old, o)
 	}
 	for _, o := range c.to.objects {
 		switch o.id.kind {

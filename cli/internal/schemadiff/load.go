@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -59,6 +60,7 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 		return nil, err
 	}
 	namespace := ""
+	var recheck []objectID
 	for i, st := range statements {
 		words := strings.Join(sqltext.Words(st.Text), " ")
 		if reason := refusal(st.Text, words); reason != "" {
@@ -76,24 +78,46 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 			}
 			return nil, s.errorAt(st.Line+strings.Count(before, "\n"), err)
 		}
-		for _, warning := range results.Warnings {
-			s.Warnings = append(s.Warnings, fmt.Sprintf("%s:%d: %s", file, st.Line, warning))
-		}
 		if name, ok := strings.CutPrefix(words, "use "); ok {
 			namespace = strings.TrimPrefix(name, "namespace ")
 		} else if m := createWords.FindStringSubmatch(words); m != nil {
 			s.lines[objectID{m[1], cmp.Or(m[2], namespace), m[3]}] = st.Line
 			s.lines[objectID{m[1], m[2], m[3]}] = st.Line // it may belong to no namespace
+			if len(results.Warnings) > 0 && (m[1] == kindFlow || m[1] == kindProcedure) {
+				recheck = append(recheck, objectID{m[1], cmp.Or(m[2], namespace), m[3]})
+				continue
+			}
 		} else if m := indexWords.FindStringSubmatch(words); m != nil {
 			s.lines[objectID{kindTable, cmp.Or(m[2], namespace), m[3]}.index(m[1])] = st.Line
 		}
+		s.warn(st.Line, results)
 	}
 	read, err := Read(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	s.objects, s.byID = read.objects, read.byID
+	// These may have warned of something that the file defines further down.
+	for _, o := range s.objects {
+		if !slices.Contains(recheck, o.id) {
+			continue
+		}
+		again := client.Request{Namespace: o.id.namespace, SQL: "CREATE OR REPLACE " + o.text}
+		results, err := c.Do(ctx, again)
+		if err != nil {
+			return nil, s.errorAt(s.lines[o.id], err)
+		}
+		s.warn(s.lines[o.id], results)
+	}
+	s.FindFlowSecrets(statements)
+	s.warnOfUnsetSecrets()
 	return s, nil
+}
+
+func (s *Schema) warn(line int, results *client.Results) {
+	for _, warning := range results.Warnings {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%s:%d: %s", s.file, line, warning))
+	}
 }
 
 // explainOrder adds advice if a foreign key's table is missing because it is defined later.
@@ -130,9 +154,10 @@ func refusal(sql, words string) string {
 	case literal:
 		return "a schema file must not contain a secret; write ? in its place, and set the " +
 			"environment variable " + variable
-	case strings.HasPrefix(words, "alter flow "):
+	case strings.HasPrefix(words, "alter flow ") && variable == "":
 		return "a migration would leave out ALTER FLOW; put options in CREATE FLOW ... WITH (...), " +
-			"and set secrets or pause the flow on the running server"
+			"set each secret with its own ALTER FLOW namespace.flow SET (secret_name = ?), " +
+			"and pause the flow on the running server"
 	case strings.HasPrefix(words, "drop "), strings.HasPrefix(words, "rename "):
 		return "a schema file describes only the result; delete or edit the CREATE statement instead"
 	case !definitionWords.MatchString(words):

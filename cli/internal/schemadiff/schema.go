@@ -69,6 +69,7 @@ type object struct {
 	options   map[string]string // of a namespace or model, as SQL
 	grantees  []string          // of a procedure or model
 	trigger   string            // of a flow
+	secrets   map[string]bool   // of a flow, by name; nil if unknown
 	sources   []topicSource
 	table     *table
 	hasSecret bool // of a model

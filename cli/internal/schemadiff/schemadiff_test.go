@@ -140,6 +140,9 @@ func TestRefusals(t *testing.T) {
 		{"[|CREATE USER 'table']", `:2: .*seed.sql`},
 		{"[|CREATE TABLE t AS SELECT 1 AS a]", `leave out the rows`},
 		{"[|ALTER FLOW f PAUSE]", `leave out ALTER FLOW`},
+		{"[|ALTER FLOW app.f SET (secret_key = 'hunter2')]", `KALAM_FLOW_APP_F_SECRET_KEY$`},
+		{"[|ALTER FLOW app.f SET (secret_a = ?, secret_b = 'hunter2')]", `each secret with its own`},
+		{"[|ALTER FLOW f SET (secret_a = ?)]", `namespace.flow`},
 		{"[|DROP TABLE IF EXISTS t]", `only the result`},
 		{"[|/* open]", `inside a comment`},
 		{"[|CREATE WEBHOOK secret VERIFY github SECRET 'hunter2' CALL p]", `KALAM_WEBHOOK_SECRET_SECRET$`},
@@ -160,6 +163,16 @@ func TestRefusals(t *testing.T) {
 		if err == nil || !regexp.MustCompile(tc[1]).MatchString(fault.From(err).Message) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %s", tc[0], err, tc[1])
 		}
+	}
+}
+
+func TestLoad_warns_only_of_what_is_missing_at_the_end(t *testing.T) {
+	got := load(t, server(t), header+`CREATE FLOW f ON RUN DO (CALL app.p(); DELETE FROM later);
+CREATE PROCEDURE p() DO (DELETE FROM later);
+CREATE FLOW g ON RUN DO (DELETE FROM missing);
+CREATE SHARED TABLE later (id INT PRIMARY KEY)`).Warnings
+	if len(got) != 1 || !strings.HasPrefix(got[0], "schema.sql:4: step 1 would fail now") {
+		t.Errorf("warnings: %q", got)
 	}
 }
 

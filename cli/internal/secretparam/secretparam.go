@@ -1,5 +1,5 @@
-// Package secretparam keeps the secrets of models and webhooks out of SQL files. A file has a
-// parameter in the secret's place, and an environment variable has its value.
+// Package secretparam keeps the secrets of models, webhooks and flows out of SQL files. A file has
+// a parameter in the secret's place, and an environment variable has its value.
 package secretparam
 
 import (
@@ -13,12 +13,23 @@ import (
 )
 
 var (
-	mentionsSecret = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\bsecret\b`)
+	mentionsSecret = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\bsecret`)
 	// secretClause matches the words of a statement, joined by NUL.
 	secretClause = regexp.MustCompile(strings.ReplaceAll(`(?s)^(?:create|alter) (?:or replace )?`+
 		`(model|webhook) (?:if not exists )?'?(\w+)'? (?:verify [^ ]+|.*? [(,]) secret (?:= )?([^ ]+)`,
 		" ", `\x00`))
+	flowClause = regexp.MustCompile(
+		`^alter flow (\w+) \. (\w+) set \( secret_(\w+) = (\?|\$1|'[^']+') \)(?: ;)?$`)
 )
+
+// OfFlow returns the flow and the secret's name in ALTER FLOW ns.f SET (secret_name = ?). For other
+// statements, they are empty.
+func OfFlow(sql string) (flow, name string) {
+	if m := flowClause.FindStringSubmatch(strings.Join(sqltext.Words(sql), " ")); m != nil {
+		return m[1] + "." + m[2], m[3]
+	}
+	return "", ""
+}
 
 // Find returns the variable for the secret in a statement, such as KALAM_MODEL_CHAT_SECRET, or ""
 // if it sets none. literal is true if the statement has the value instead of a parameter.
@@ -26,7 +37,11 @@ func Find(sql string) (variable string, literal bool) {
 	if !mentionsSecret.MatchString(sql) {
 		return "", false
 	}
-	m := secretClause.FindStringSubmatch(strings.Join(sqltext.Words(sql), "\x00"))
+	words := sqltext.Words(sql)
+	if m := flowClause.FindStringSubmatch(strings.Join(words, " ")); m != nil {
+		return strings.ToUpper("kalam_flow_" + m[1] + "_" + m[2] + "_secret_" + m[3]), m[4][0] == '\''
+	}
+	m := secretClause.FindStringSubmatch(strings.Join(words, "\x00"))
 	if m == nil || m[3] == "''" {
 		return "", false
 	}
