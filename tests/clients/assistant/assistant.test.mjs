@@ -47,10 +47,11 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await fails(/Incorrect API key[^]*Check the key/);
   });
 
+  let dev, guest;
   await step("with kalam dev, a saved prompt applies to the next answer", async () => {
     edit(".env", "sk-wrong-key", apiKey);
-    const dev = await project.dev();
-    const guest = await open(await dev.appUrl());
+    dev = await project.dev();
+    guest = await open(await dev.appUrl());
     await guest.hasCredits(100);
     assert.doesNotMatch(dev.output, /warning/i);
     dev.output = "";
@@ -60,6 +61,98 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     assert.match(call.body.messages[0].content, /Be kind/);
     call.finish("Welcome.");
     await guest.sees("Welcome.");
+  });
+
+  await step("tools at the end of the schema work with a secret from .env, and can be undone", async () => {
+    project.write("schema.sql", `${project.read("schema.sql").replace("TOOLS (", "TOOLS (FLOW app.search, app.spend, ")}
+      CREATE USER TABLE app.expenses (what VARCHAR(80) PRIMARY KEY) WITH (HISTORY = '1d');
+      CREATE PROCEDURE app.spend(note TEXT) SQL SECURITY INVOKER COMMENT 'Spends.' DO (INSERT INTO expenses VALUES (note));
+      GRANT EXECUTE ON PROCEDURE app.spend TO user;
+      CREATE FLOW app.search ON RUN (note TEXT) COMMENT 'Searches.' DO (
+        STEP r HTTP POST 'http://${provider.host}/search' HEADERS (authorization = 'Bearer \${key}') BODY '{}';
+        SELECT STEP.r.body->'$.results' AS results) WITH (retries = 1);`);
+    await guest.page.goto("about:blank"); // a new schema reloads the page
+    const [, advice] = await dev.prints(/add (ALTER FLOW app.search .*\))[^]*applied/);
+    assert.doesNotMatch(dev.output, /would fail/);
+    project.write("schema.sql", project.read("schema.sql") + advice);
+    await dev.prints(/KALAM_FLOW_APP_SEARCH_SECRET_KEY is not set[^]*up to date/);
+    dev.output = "";
+    project.write(".env", `${project.read(".env")}KALAM_FLOW_APP_SEARCH_SECRET_KEY=${apiKey}\n`);
+    await dev.prints(/up to date/);
+    await guest.page.goBack();
+    (await ask(guest, "Find tea, and buy it")).use("search", ["tea"]);
+    const call = await provider.nextCall();
+    assert.match(call.texts.at(-1), /Found it/);
+    call.useWithText("spend", "{bad}");
+    (await provider.nextCall()).use("spend", ["tea", "cups"]);
+    (await provider.nextCall()).finish("Bought.");
+    await guest.shows(".tool summary span", ["tea", "{bad}", "tea", "cups"]);
+    await guest.press("Undo");
+    await guest.sees("2 items changed back");
+    await guest.sees("also called an outside service");
+  });
+
+  await step("formulas, line breaks and Arabic are shown, and a selection outlasts the stream", async () => {
+    await guest.enter("New chat");
+    const call = await ask(guest, "مرحبا");
+    call.send("One\nTwo\n\n\\( \\pi r^2 \\) `\\(a\\)` \\[1\\]\n\n\\[\nx = \\includegraphics{/leak}\n\\]\n\n| a |\n|---|\n| b<br>c |\n\nأهلا");
+    await guest.shows("article p:dir(rtl)", ["مرحبا", "أهلا"]);
+    await guest.shows(".answer :is(p:first-child, code, td)", ["One\nTwo", "\\(a\\)", "b\nc"]);
+    assert.equal(await guest.page.locator("math").count(), 2);
+    await guest.page.getByText("أهلا").selectText();
+    call.finish("");
+    await guest.sees("1 credit");
+    assert.equal(await guest.page.evaluate(() => getSelection().toString()), "أهلا");
+  });
+
+  await step("a draft stays in its chat, and is visible until it is sent", async () => {
+    const box = guest.page.getByLabel("Question", { exact: true });
+    await box.fill("About zebras");
+    await box.dispatchEvent("keydown", { key: "Enter", keyCode: 229 }); // ends a composition in Safari
+    await guest.enter("New chat");
+    assert.equal(await box.inputValue(), "");
+    await guest.page.reload();
+    await guest.enter("مرحبا");
+    assert.equal(await box.inputValue(), "About zebras");
+    await guest.page.context().setOffline(true);
+    await guest.press("Send");
+    await guest.sees("Sending: About zebras");
+    await guest.page.context().setOffline(false);
+  });
+
+  await step("a long wait and a filtered answer are explained, and Forget updates a search", async () => {
+    (await provider.nextCall()).response.writeHead(429, { "Retry-After": "60" }).end();
+    await guest.sees("taking longer than usual");
+    await guest.press("Stop");
+    await guest.sees("0 credits");
+    await guest.press("Regenerate");
+    (await provider.nextCall()).finish("", 100, "content_filter");
+    await guest.sees("content filter refused this");
+    await guest.type("Search chats", "zebra");
+    await guest.shows("nav mark", ["zebras"]);
+    await guest.press("Forget");
+    await guest.press("Delete");
+    await guest.sees("Nothing found.");
+  });
+
+  await step("a file's content decides its type, and a large photo is shrunk", async () => {
+    for (const content of ["", "\0\0\0\x18ftypheic"]) {
+      await guest.attach("photo.jpg", "image/jpeg", Buffer.from(content));
+      await guest.say("Look");
+      await guest.sees("Please attach a PNG");
+    }
+    for (const [name, type, content, sent] of [
+      ["pdf.png", "image/png", Buffer.from("%PDF-1.4\n%%EOF\n"), /application\/pdf/],
+      ["list.txt", "text/plain", Buffer.from("Oats"), /Oats/],
+      ["broken.gif", "image/gif", Buffer.from("GIF89a"), /image\/gif/],
+      ["large.jpg", "image/jpeg", Buffer.concat([await guest.page.screenshot({ type: "jpeg" })], 5_100_000), /image\/jpeg/],
+    ]) {
+      await guest.attach(name, type, content);
+      const call = await ask(guest, `Read ${name}`);
+      assert.match(JSON.stringify(call.body.messages.at(-1)), sent);
+      call.finish("Read.");
+    }
+    await guest.shows("a.file", ["pdf.png", "list.txt", "broken.gif"]);
     await guest.page.close();
     await dev.stop();
   });
@@ -146,6 +239,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.press("Stop");
     await ana.sees("The answer was stopped.");
     await ana.seesNo("Approve");
+    await ana.shows(".tool small", ["Done", "Denied", "Not run"]);
     await ana.hasCredits(92);
     await ana.hasNotes("Buy milk");
   });
@@ -271,6 +365,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.sees("An empty document.");
     await ana.press("Stop");
     await ana.sees("6 credits");
+    await ana.sees("a stop costs 5 more credits");
     await ana.hasCredits(75);
     await ana.shows("a.file", ["Résumé #1.pdf"]);
     await ana.check("files");
@@ -318,6 +413,12 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.seesNo("tulips");
     for (const table of ["app.*.turns", "app.*.chats", "system.flow_runs", "system.flow_steps", "system.flow_dead_letters"]) {
       assert.doesNotMatch(JSON.stringify(await server.rows(`SELECT * FROM ${table}`)), /tulips|Good to|a story|Once upon/, table);
+    }
+    const [{ _owner: owner }] = await server.rows("SELECT _owner FROM app.*.wallet");
+    for (const table of ["turns", "chats"]) {
+      const deleted = await server.rows(`SELECT * FROM app."${owner}".${table} WHERE _deleted`);
+      assert.ok(deleted.length > 0, table);
+      assert.doesNotMatch(JSON.stringify(deleted), /tulips|Good to|a story|Once upon|What is this/, table);
     }
     assert.deepEqual(await ana.page.evaluate(() => indexedDB.databases()), []);
     const later = await ask(ana, "Which flowers again?");

@@ -52,6 +52,11 @@ class Call {
     this.#end({ tool_calls: calls }, "tool_calls", tokens);
   }
 
+  /** @type {(name: string, text: string) => void} */
+  useWithText(name, text) {
+    this.#end({ tool_calls: [{ index: 0, id: "call_0", type: "function", function: { name, arguments: text } }] }, "tool_calls", 100);
+  }
+
   refuse(status = 404, code = "model_not_found", message = "there is no such model") {
     this.response.writeHead(status).end(JSON.stringify({ error: { code, message } }));
   }
@@ -79,6 +84,8 @@ export async function startProvider(t) {
       if (embedder.state === "failing") response.writeHead(500).end();
       if (embedder.state !== "working") return;
       response.end(JSON.stringify({ data: body.input.map((text, index) => ({ index, embedding: embed(text) })) }));
+    } else if (request.url === "/search") {
+      response.end(JSON.stringify({ results: ["Found it"] }));
     } else {
       calls.push(new Call(body, response));
     }

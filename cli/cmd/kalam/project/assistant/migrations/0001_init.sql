@@ -65,38 +65,40 @@ CREATE PROCEDURE app.ask(prompt VARCHAR(2000)) COMMIT ON RETURN DO (
   RAISE 'A question needs 5 credits.' WHEN NOT EXISTS (SELECT 1 FROM wallet WHERE credits >= 5);
   UPDATE wallet SET credits = credits - 5;
   INSERT INTO chats (id, opening) VALUES (1, LEFT(prompt, 80)) ON DUPLICATE KEY UPDATE asked_at = NOW(3);
-  INSERT INTO turns (chat, question, cost) VALUES (1, prompt, 5)
-);
+  INSERT INTO turns (chat, question, cost) VALUES (1, prompt, 5));
 
 CREATE PROCEDURE app.delete_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Deletes a note by its title.'
   DO (RAISE 'No note has this title.' WHEN NOT EXISTS (SELECT 1 FROM notes WHERE title = note);
       DELETE FROM notes WHERE title = note ORDER BY id LIMIT 1);
 
 GRANT EXECUTE ON PROCEDURE `app`.`delete_note` TO user;
+CREATE PROCEDURE app.erase(turn BIGINT, chat_id BIGINT) DO (
+  RAISE 'Please wait for the answer, or stop it.' WHEN EXISTS (SELECT 1 FROM turns WHERE state = 'pending');
+  UPDATE turns SET question = '', answer = '', parts = NULL WHERE id = turn OR chat = chat_id;
+  DELETE FROM turns WHERE id = turn OR chat = chat_id);
+
 CREATE PROCEDURE app.list_notes() SQL SECURITY INVOKER COMMENT 'Returns the newest notes.'
   DO (SELECT title, done FROM notes ORDER BY id DESC LIMIT 100);
 
 GRANT EXECUTE ON PROCEDURE `app`.`list_notes` TO user;
 CREATE PROCEDURE app.open_wallet() DO (INSERT IGNORE INTO wallet VALUES (1, 100));
-CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces BIGINT)
-COMMIT ON RETURN DO (
+CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces BIGINT) COMMIT ON RETURN DO (
   RAISE 'Please wait for the answer in your latest chat, or stop it.'
     WHEN EXISTS (SELECT 1 FROM turns WHERE state = 'pending');
   RAISE 'A question needs 5 credits.' WHEN NOT EXISTS (SELECT 1 FROM wallet WHERE credits >= 5);
   RAISE 'Please shorten the question to 2,000 characters.' WHEN CHAR_LENGTH(prompt) > 2000;
   UPDATE wallet SET credits = credits - 5;
+  UPDATE turns SET question = '', answer = '', parts = NULL WHERE chat = chat_id AND id >= replaces;
   DELETE FROM turns WHERE chat = chat_id AND id >= replaces;
   STEP opened SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
   INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80))
     ON DUPLICATE KEY UPDATE asked_at = NOW(3);
-  INSERT INTO turns (chat, question, file, cost) VALUES (STEP.opened.id, prompt, attachment, 5) RETURNING chat
-);
+  INSERT INTO turns (chat, question, file, cost) VALUES (STEP.opened.id, prompt, attachment, 5) RETURNING chat);
 
 CREATE PROCEDURE app.settle(turn BIGINT, outcome TEXT, price INT) DO (
   STEP deposit SELECT cost FROM turns WHERE id = turn AND state = 'pending';
   UPDATE wallet SET credits = credits + COALESCE(STEP.deposit.cost, 0) - price;
-  UPDATE turns SET state = outcome, cost = price WHERE id = turn AND (state = 'pending' OR price > 0)
-);
+  UPDATE turns SET state = outcome, cost = price WHERE id = turn AND (state = 'pending' OR price > 0));
 
 USE `app`;
 CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
@@ -119,36 +121,34 @@ CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO 
       JSON_OBJECT('question', LEFT(question, 500), 'reply', LEFT(answer, 300))), NULL, NULL FROM recalled
     ORDER BY id, role DESC)
     TOOLS (app.add_note, app.list_notes, app.delete_note WITH APPROVAL TIMEOUT '30m')
-    INTO app.turns.answer PARTS parts WHERE id = NEW.id AND state = 'pending' AND NOT stopping
-    ON ERROR CONTINUE;
+    INTO app.turns.answer PARTS parts WHERE id = NEW.id AND state = 'pending' AND NOT stopping ON ERROR CONTINUE;
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   WHEN STEP.reply.error_reason <> '' UPDATE turns SET problem = STEP.reply.error_reason WHERE id = NEW.id;
+  WHEN STEP.reply.finish_reason = 'content_filter' UPDATE turns SET problem = 'model_content_filter' WHERE id = NEW.id;
   -- An answer costs 1 credit, and 1 more for each 5,000 tokens, also if it was stopped.
-  -- It is free if it failed without calling a tool. After a stop, files can't be counted, and add 5.
+  -- It is free if it failed without calling a tool, or used no tokens. After a stop, files can't be counted, and add 5.
   STEP files WHEN STEP.reply.finish_reason = 'cancelled'
     SELECT 5 AS fee FROM turns WHERE chat = NEW.chat AND file IS NOT NULL LIMIT 1;
   CALL app.settle(NEW.id,
     CASE WHEN STEP.reply.error_code = 'RATE_LIMIT_EXCEEDED' THEN 'capped'
          WHEN STEP.reply.finish_reason = 'error' THEN 'failed'
          WHEN STEP.reply.finish_reason = 'cancelled' THEN 'stopped'
-         WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut'
-         ELSE 'done' END,
-    IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0, 0,
+         WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut' ELSE 'done' END,
+    IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0 OR STEP.reply.input_tokens = 0, 0,
        1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
 ) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
 
-CREATE FLOW `app`.`expire` ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0))
-  WITH (keep_texts = false);
-
+CREATE FLOW `app`.`expire` ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0)) WITH (keep_texts = false);
 CREATE FLOW `app`.`forget` ON DELETE OF app.turns DO (
+  UPDATE chats SET opening = (SELECT LEFT(question, 80) FROM turns WHERE chat = OLD.chat ORDER BY id LIMIT 1),
+    title = IF(EXISTS (SELECT 1 FROM turns WHERE chat = OLD.chat), title, NULL) WHERE id = OLD.chat;
   DELETE FROM chats WHERE id = OLD.chat AND NOT EXISTS (SELECT 1 FROM turns WHERE chat = OLD.chat);
-  UPDATE chats SET opening = (SELECT LEFT(question, 80) FROM turns WHERE chat = OLD.chat ORDER BY id LIMIT 1)
-    WHERE id = OLD.chat;
   WHEN OLD.file IS NOT NULL
     DELETE FROM user_files WHERE id = OLD.file AND NOT EXISTS (SELECT 1 FROM turns WHERE file = OLD.file)
 ) WITH (keep_texts = false);
 
 GRANT EXECUTE ON PROCEDURE `app`.`ask` TO user;
+GRANT EXECUTE ON PROCEDURE `app`.`erase` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`open_wallet` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`send` TO user;
 ALTER TABLE `app`.`chats` DROP CHECK kalam_closed;

@@ -1,4 +1,5 @@
 import { ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
+import { useEffect, useState } from "react";
 import type { TurnRow } from "./Chat";
 import { db } from "./db";
 import { Markdown } from "./Markdown";
@@ -10,14 +11,14 @@ type Part = {
   type: string; // such as "text" or "tool-add_note"
   text?: string;
   state?: string;
-  input?: object;
+  input?: unknown; // a string if the model wrote invalid JSON
   output?: unknown;
   errorText?: string;
   approval?: { id: string };
 };
 
 export function Answer({ turn }: { turn: TurnRow }) {
-  const stored = (turn.parts ?? []) as Part[];
+  const stored = ((turn.parts ?? []) as Part[]).filter(({ type }) => type === "text" || type.startsWith("tool-"));
   // The text that is still streaming is in `answer`, and not yet in `parts`.
   const finished = stored.filter(({ type }) => type === "text").map(({ text }) => text).join("\n\n");
   const streaming = turn.answer.startsWith(finished) ? turn.answer.slice(finished.length) : "";
@@ -28,23 +29,36 @@ export function Answer({ turn }: { turn: TurnRow }) {
       {parts.map((part, i) => {
         if (part.type === "text") return part.text?.trim() && <Markdown key={i} text={part.text} />;
         if (active && part.state === "approval-requested") return <Approval key={part.approval?.id} part={part} />;
-        return part.type.startsWith("tool-") && <ToolCall key={i} part={part} active={active} />;
+        return <ToolCall key={i} part={part} active={active} />;
       })}
+      {active && !stored.some(({ state }) => state === "approval-requested") && <Delay key={`${stored.length} ${turn.answer.length}`} />}
     </div>
   );
 }
 
+/** Explains a long pause. A new key starts the wait again. */
+function Delay() {
+  const [late, setLate] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setLate(true), 15_000);
+    return () => clearTimeout(timer);
+  }, []);
+  return late && <p className="notice">This is taking longer than usual. The provider may be busy. You can wait, or stop the answer.</p>;
+}
+
+const inputs = ({ input }: Part) => Object.entries(typeof input === "string" ? { input } : input ?? {});
 const toolName = ({ type }: Part) => type.slice("tool-".length).replaceAll("_", " ").replace(/^./, (first) => first.toUpperCase());
 const display = (value: unknown) => (typeof value === "string" ? value : JSON.stringify(value, null, 2));
-const outcomes: Record<string, string> = { "output-available": "Done", "output-error": "Failed", "output-denied": "Denied" };
+const outcomes: Record<string, string> = { "output-available": "Done", "output-error": "Failed", "output-denied": "Denied", skipped: "Not run" };
 
 function ToolCall({ part, active }: { part: Part; active: boolean }) {
+  const state = part.errorText?.startsWith("not called: the turn ended first") ? "skipped" : part.state;
   return (
     <details className="tool">
       <summary>
         <Wrench /><b>{toolName(part)}</b>
-        <span>{Object.values(part.input ?? {}).map(display).join(", ")}</span>
-        <small className={part.state}>{outcomes[part.state ?? ""] ?? (active ? "Pending" : "Interrupted")}</small>
+        <span>{inputs(part).map(([, value]) => display(value)).join(", ")}</span>
+        <small className={state}>{outcomes[state ?? ""] ?? (active ? "Pending" : "Interrupted")}</small>
         <ChevronRight />
       </summary>
       <pre>{display({ input: part.input, output: part.output, error: part.errorText })}</pre>
@@ -58,7 +72,7 @@ function Approval({ part }: { part: Part }) {
   return (
     <section className="approval" aria-label="Approval">
       <h3><ShieldQuestion /> {toolName(part)}?</h3>
-      {Object.entries(part.input ?? {}).map(([name, value]) => <p key={name}><small>{name}:</small> {display(value)}</p>)}
+      {inputs(part).map(([name, value]) => <p key={name}><small>{name}:</small> {display(value)}</p>)}
       <Problem error={error} />
       <div className="buttons">
         <button className="secondary" disabled={busy} onClick={() => decide("DENY")}>Deny</button>

@@ -2,12 +2,12 @@ import { KalamError } from "@kalamdb/client";
 import { useConnection } from "@kalamdb/client/react";
 import { useEffect, useState } from "react";
 import { db, q } from "./db";
-import type { Notes } from "./schema";
 import { Problem } from "./ui/Problem";
 
 interface Change {
-  old_row: Notes | null;
-  new_row: Notes | null;
+  table_name: string;
+  old_row: { id?: unknown } | null;
+  new_row: { id?: unknown } | null;
 }
 
 interface UndoResult {
@@ -15,12 +15,11 @@ interface UndoResult {
   skipped: string;
 }
 
-const notes = (count: number) => (count === 1 ? "1 note" : `${count} notes`);
-
-/** Returns how many notes were changed with a label, or 0 once these changes have left the history. */
-async function countNotes(label: string) {
-  const { rows } = await db.query<Change>("SHOW CHANGES IN app.notes LABEL $1", [label]);
-  return new Set(rows.map((change) => (change.new_row ?? change.old_row)?.id)).size;
+/** Counts the rows that were changed with a label. There are none once these changes have left the history. */
+async function countRows(label: string) {
+  const { rows } = await db.query<Change>("SHOW CHANGES LABEL $1", [label]);
+  const keys = rows.map((change, i) => `${change.table_name} ${(change.new_row ?? change.old_row)?.id ?? i}`);
+  return { count: new Set(keys).size, noun: rows.every((change) => change.table_name === "app.notes") ? "note" : "item" };
 }
 
 /**
@@ -28,10 +27,11 @@ async function countNotes(label: string) {
  * that one is the redo. The turn stores the latest label, so this works after a reload and in other tabs.
  */
 export function Changes({ turn, label, undone }: { turn: string; label: string; undone: boolean }) {
-  const [counted, setCounted] = useState<{ label: string; undone: boolean; count: number }>();
+  const [counted, setCounted] = useState<{ label: string; undone: boolean; count: number; noun: string }>();
   const [usedLabel, setUsedLabel] = useState<string>(); // is being undone, or has been
   const [conflict, setConflict] = useState<string>(); // the label that has one
   const [kept, setKept] = useState(0);
+  const [calledOutside, setCalledOutside] = useState(false);
   const [error, setError] = useState<Error>();
   const offline = useConnection().error !== undefined;
 
@@ -39,7 +39,7 @@ export function Changes({ turn, label, undone }: { turn: string; label: string; 
     if (offline) return;
     let current = true;
     setError(undefined);
-    countNotes(label).then((count) => current && setCounted({ label, undone, count }), setError);
+    countRows(label).then((rows) => current && setCounted({ label, undone, ...rows }), setError);
     return () => void (current = false);
   }, [label, undone, offline]);
 
@@ -50,7 +50,8 @@ export function Changes({ turn, label, undone }: { turn: string; label: string; 
     setError(undefined);
     try {
       const sql = `UNDO CHANGES LABEL $1 ${skipConflicts ? "SKIP CONFLICTS" : ""}`;
-      const { rows: [result] } = await db.query<UndoResult>(sql, [label]);
+      const { rows: [result], warnings } = await db.query<UndoResult>(sql, [label]);
+      setCalledOutside(warnings.some((warning) => warning.includes("outside service")));
       setKept(Number(result?.skipped));
       if (!result?.label) setUsedLabel(undefined);
       else await q.updateTable("turns").set({ label: result.label, undone: !undone }).where("id", "=", turn).execute();
@@ -62,11 +63,12 @@ export function Changes({ turn, label, undone }: { turn: string; label: string; 
   }
 
   if (!counted?.count) return <Problem error={error} />;
+  const amount = (count: number) => `${count} ${counted.noun}${count === 1 ? "" : "s"}`;
   const action = counted.undone ? "Redo" : "Undo";
   return (
     <div className="changes" role="status">
-      {notes(counted.count)} {counted.undone ? "changed back" : "changed"}
-      {kept > 0 && <>, {notes(kept)} kept as edited</>}
+      {amount(counted.count)} {counted.undone ? "changed back" : "changed"}
+      {kept > 0 && <>, {amount(kept)} kept as edited</>}
       {" · "}
       {conflict === label ? (
         <>
@@ -77,6 +79,7 @@ export function Changes({ turn, label, undone }: { turn: string; label: string; 
       ) : (
         <button disabled={usedLabel === label || counted.label !== label} onClick={() => undo(false)}>{action}</button>
       )}
+      {calledOutside && <p>This answer also called an outside service, which can’t be undone.</p>}
       <Problem error={error} />
     </div>
   );

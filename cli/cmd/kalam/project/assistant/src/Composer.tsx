@@ -1,11 +1,12 @@
 import { ArrowUp, Paperclip, Square, X } from "lucide-react";
 import { useRef, useState, type KeyboardEvent, type SyntheticEvent } from "react";
-import { fileTypes, upload } from "./Attachment";
 import type { TurnRow } from "./Chat";
 import { call, db, q } from "./db";
 import { IconButton } from "./ui/IconButton";
 import { Problem } from "./ui/Problem";
 import { useAction } from "./ui/useAction";
+import { fileTypes, upload } from "./upload";
+import { useDraft } from "./useDraft";
 
 async function ask(chat: string, prompt: string, file?: File) {
   const stored = file && await upload(file);
@@ -19,8 +20,8 @@ async function ask(chat: string, prompt: string, file?: File) {
 }
 
 export function Composer({ chat, pending }: { chat: string; pending?: TurnRow }) {
-  const [text, setText] = useState("");
-  const [file, setFile] = useState<File>();
+  const { text, file, setText, putBack, setFile } = useDraft(chat);
+  const [sending, setSending] = useState<string>();
   const picker = useRef<HTMLInputElement>(null);
   const { run, busy, error } = useAction();
   const prompt = text.trim() || file?.name;
@@ -31,19 +32,22 @@ export function Composer({ chat, pending }: { chat: string; pending?: TurnRow })
     event.preventDefault();
     if (!ready) return;
     setText("");
+    setSending(prompt);
     run(() => ask(chat, prompt, file).then(() => setFile(undefined), (cause) => {
-      setText((typedSince) => text + typedSince);
+      putBack(text);
       throw cause;
-    }));
+    }).finally(() => setSending(undefined)));
   }
 
   function sendOnEnter(event: KeyboardEvent) {
-    if (event.key === "Enter" && !event.shiftKey && !event.nativeEvent.isComposing) send(event);
+    const composing = event.nativeEvent.isComposing || event.keyCode === 229; // Safari sets only the code
+    if (event.key === "Enter" && !event.shiftKey && !composing) send(event);
   }
 
   return (
     <form onSubmit={send}>
       <Problem error={error} />
+      {sending && <p className="notice" role="status">Sending: {sending.slice(0, 200)}</p>}
       {file && (
         <div className="file">
           <Paperclip /><span>{file.name}</span>
@@ -52,10 +56,11 @@ export function Composer({ chat, pending }: { chat: string; pending?: TurnRow })
       )}
       <div className="composer">
         <input ref={picker} type="file" hidden accept={fileTypes.join()} value="" onChange={(event) => setFile(event.target.files?.[0])} />
-        <IconButton icon={Paperclip} label="Attach a picture or PDF" disabled={busy} onClick={() => picker.current?.click()} />
+        <IconButton icon={Paperclip} label="Attach a file" disabled={busy} onClick={() => picker.current?.click()} />
         <textarea
           aria-label="Question"
           placeholder="Ask anything"
+          dir="auto"
           autoFocus
           rows={1}
           value={text}

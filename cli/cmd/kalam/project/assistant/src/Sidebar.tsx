@@ -1,7 +1,7 @@
 import { useLive, useQuery } from "@kalamdb/client/react";
 import { sql } from "kysely";
 import { Search, Sparkles, SquarePen, X } from "lucide-react";
-import { useState, type MouseEvent } from "react";
+import { useEffect, useState, type MouseEvent } from "react";
 import { Account } from "./Account";
 import { q } from "./db";
 import { useRoute } from "./route";
@@ -50,6 +50,11 @@ function Chats({ words }: { words: string }) {
   const { chat } = useRoute();
   const chats = useLive(latestChats);
   const found = useQuery(findTurns(words), { skip: !words, debounceMs: 200, keepPrevious: true });
+  // A search is not live, so it runs again when a chat changes or a found turn is deleted.
+  const ids = found.rows.map(({ id }) => id);
+  const hits = useLive(q.selectFrom("turns").select("id").where("id", "in", ids), { skip: ids.length === 0 });
+  const outdated = !hits.loading && hits.rows.length < ids.length;
+  useEffect(found.refetch, [outdated, chats.rows]);
   const listed = chats.rows.filter(({ title }) => (title ?? "").toLowerCase().includes(words.toLowerCase()));
   return (
     <div className="list">
@@ -65,7 +70,7 @@ function Chats({ words }: { words: string }) {
         </a>
       ))}
       {!chats.loading && !found.loading && listed.length + found.rows.length === 0 && <p>{words ? "Nothing found." : "No chats yet."}</p>}
-      <Problem error={chats.error ?? found.error} />
+      <Problem error={chats.error ?? found.error ?? hits.error} />
     </div>
   );
 }

@@ -4,7 +4,7 @@ import { Answer } from "./Answer";
 import { Attachment } from "./Attachment";
 import { Changes } from "./Changes";
 import type { TurnRow } from "./Chat";
-import { call, forget } from "./db";
+import { call } from "./db";
 import { Copy } from "./ui/Copy";
 import { Dialog } from "./ui/Dialog";
 import { IconButton } from "./ui/IconButton";
@@ -17,11 +17,12 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
   const action = useAction();
   const close = () => setDialog(undefined);
   const replace = (prompt: string) => call("app.send", { prompt, chat_id: chat, attachment: file, replaces: id }).execute();
+  const forget = () => call("app.erase", { turn: id, chat_id: null }).execute();
   const regenerate = () => (label && !undone ? setDialog("regenerate") : action.run(() => replace(question)));
   return (
     <article id={`turn-${id}`} aria-busy={state === "pending"}>
       {file && <Attachment id={file} />}
-      <p className="question">{question}</p>
+      <p className="question" dir="auto">{question}</p>
       <Answer turn={turn} />
       <Outcome {...turn} />
       {label && <Changes turn={id} label={label} undone={undone} />}
@@ -47,7 +48,7 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
         </Dialog>
       )}
       {dialog === "forget" && (
-        <Dialog title="Forget this question?" action="Delete" onSubmit={() => forget("id", id)} onClose={close}>
+        <Dialog title="Forget this question?" action="Delete" onSubmit={forget} onClose={close}>
           <p>This deletes it for good, with its answer{file && " and file"}. Your notes and other answers stay.</p>
         </Dialog>
       )}
@@ -63,8 +64,8 @@ const problems: Record<string, string> = {
 };
 
 function Outcome({ state, problem, answer, cost }: TurnRow) {
-  if (state === "stopped") return <p className="notice">The answer was stopped.</p>;
-  if (state === "cut") return <p className="notice">The answer was cut short.</p>;
+  if (state === "stopped") return <p className="notice">The answer was stopped.{cost > 5 && " In a chat with files, a stop costs 5 more credits."}</p>;
+  if (state === "cut") return <p className="notice">{problems[problem ?? ""] ?? "The answer was cut short."}</p>;
   if (state === "done" && !answer.trim()) return <p className="notice">The model wrote no text.</p>;
   if (state !== "failed" && state !== "capped") return null;
   return (

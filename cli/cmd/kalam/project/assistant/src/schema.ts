@@ -307,6 +307,10 @@ export interface Procedures<_Int64 = string> {
     args: [string | null] | { note: string | null };
     row: never;
   };
+  "app.erase": {
+    args: [string | number | bigint | null, string | number | bigint | null] | { turn: string | number | bigint | null; chat_id: string | number | bigint | null };
+    row: never;
+  };
   "app.list_notes": {
     args: [];
     row: {
