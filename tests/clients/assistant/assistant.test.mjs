@@ -347,7 +347,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     const pdf = Buffer.from("%PDF-1.4\n%%EOF\n");
     const hasFile = (call, bytes) => assert.ok(JSON.stringify(call.body.messages.at(-1)).includes(bytes.toString("base64")));
     await ana.enter("New chat");
-    await ana.attach("all.zip", "application/zip", pdf);
+    await ana.attach("all.zip", "application/zip", Buffer.from("PK\x03\x04"));
     await ana.say("What is this?");
     await ana.sees("Please attach a PNG");
     await ana.attach("chart.png", "image/png", picture);
