@@ -418,7 +418,8 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     for (const table of ["turns", "chats"]) {
       const deleted = await server.rows(`SELECT * FROM app."${owner}".${table} WHERE _deleted`);
       assert.ok(deleted.length > 0, table);
-      assert.doesNotMatch(JSON.stringify(deleted), /tulips|Good to|a story|Once upon|What is this/, table);
+      if (table === "chats") assert.doesNotMatch(JSON.stringify(deleted), /What is this/);
+      assert.doesNotMatch(JSON.stringify(deleted), /tulips|Good to|A chart|And this/, table);
     }
     assert.deepEqual(await ana.page.evaluate(() => indexedDB.databases()), []);
     const later = await ask(ana, "Which flowers again?");

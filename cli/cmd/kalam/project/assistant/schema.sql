@@ -55,7 +55,6 @@ CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces
   RAISE 'A question needs 5 credits.' WHEN NOT EXISTS (SELECT 1 FROM wallet WHERE credits >= 5);
   RAISE 'Please shorten the question to 2,000 characters.' WHEN CHAR_LENGTH(prompt) > 2000;
   UPDATE wallet SET credits = credits - 5;
-  UPDATE turns SET question = '', answer = '', parts = NULL WHERE chat = chat_id AND id >= replaces;
   DELETE FROM turns WHERE chat = chat_id AND id >= replaces;
   STEP opened SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
   INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80))
@@ -133,11 +132,10 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
 -- Ends a turn that is still open after an hour, for example because you cancelled its run.
 CREATE FLOW app.expire ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0)) WITH (keep_texts = false);
 
--- Deletes a turn or a chat. It blanks the texts first, because a deleted row stays readable for a day.
+-- The page blanks a turn or chat before deleting it: a deleted row keeps its last committed texts for a day.
 CREATE PROCEDURE app.erase(turn BIGINT, chat_id BIGINT) DO (
   RAISE 'Please wait for the answer, or stop it.' WHEN EXISTS (SELECT 1 FROM turns WHERE state = 'pending');
-  UPDATE turns SET question = '', answer = '', parts = NULL WHERE id = turn OR chat = chat_id;
-  DELETE FROM turns WHERE id = turn OR chat = chat_id);
+  UPDATE turns SET question = '', answer = '', parts = NULL WHERE id = turn OR chat = chat_id);
 GRANT EXECUTE ON PROCEDURE app.erase TO user;
 
 -- Removes the rest of a deleted turn. With keep_texts = false, finished runs have no copy either.

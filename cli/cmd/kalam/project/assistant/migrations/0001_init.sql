@@ -74,8 +74,7 @@ CREATE PROCEDURE app.delete_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Delete
 GRANT EXECUTE ON PROCEDURE `app`.`delete_note` TO user;
 CREATE PROCEDURE app.erase(turn BIGINT, chat_id BIGINT) DO (
   RAISE 'Please wait for the answer, or stop it.' WHEN EXISTS (SELECT 1 FROM turns WHERE state = 'pending');
-  UPDATE turns SET question = '', answer = '', parts = NULL WHERE id = turn OR chat = chat_id;
-  DELETE FROM turns WHERE id = turn OR chat = chat_id);
+  UPDATE turns SET question = '', answer = '', parts = NULL WHERE id = turn OR chat = chat_id);
 
 CREATE PROCEDURE app.list_notes() SQL SECURITY INVOKER COMMENT 'Returns the newest notes.'
   DO (SELECT title, done FROM notes ORDER BY id DESC LIMIT 100);
@@ -88,7 +87,6 @@ CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces
   RAISE 'A question needs 5 credits.' WHEN NOT EXISTS (SELECT 1 FROM wallet WHERE credits >= 5);
   RAISE 'Please shorten the question to 2,000 characters.' WHEN CHAR_LENGTH(prompt) > 2000;
   UPDATE wallet SET credits = credits - 5;
-  UPDATE turns SET question = '', answer = '', parts = NULL WHERE chat = chat_id AND id >= replaces;
   DELETE FROM turns WHERE chat = chat_id AND id >= replaces;
   STEP opened SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
   INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80))

@@ -1,7 +1,7 @@
 import { useConnection, useLive } from "@kalamdb/client/react";
 import { ListChecks, Menu, Pencil, Trash2 } from "lucide-react";
 import { useState } from "react";
-import { call, q } from "./db";
+import { forget, q } from "./db";
 import { Dialog } from "./ui/Dialog";
 import { IconButton } from "./ui/IconButton";
 
@@ -12,7 +12,7 @@ export function Header({ chat, busy }: { chat: string; busy: boolean }) {
   const close = () => setDialog(undefined);
   const rename = (title: string) => q.updateTable("chats").set({ title: title.trim() || null }).where("id", "=", chat).execute();
   async function remove() {
-    await call("app.erase", { turn: null, chat_id: chat }).execute();
+    await forget("chat", chat);
     location.hash = "";
   }
   return (

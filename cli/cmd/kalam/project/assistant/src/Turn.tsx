@@ -4,7 +4,7 @@ import { Answer } from "./Answer";
 import { Attachment } from "./Attachment";
 import { Changes } from "./Changes";
 import type { TurnRow } from "./Chat";
-import { call } from "./db";
+import { call, forget } from "./db";
 import { Copy } from "./ui/Copy";
 import { Dialog } from "./ui/Dialog";
 import { IconButton } from "./ui/IconButton";
@@ -17,7 +17,6 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
   const action = useAction();
   const close = () => setDialog(undefined);
   const replace = (prompt: string) => call("app.send", { prompt, chat_id: chat, attachment: file, replaces: id }).execute();
-  const forget = () => call("app.erase", { turn: id, chat_id: null }).execute();
   const regenerate = () => (label && !undone ? setDialog("regenerate") : action.run(() => replace(question)));
   return (
     <article id={`turn-${id}`} aria-busy={state === "pending"}>
@@ -48,7 +47,7 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
         </Dialog>
       )}
       {dialog === "forget" && (
-        <Dialog title="Forget this question?" action="Delete" onSubmit={forget} onClose={close}>
+        <Dialog title="Forget this question?" action="Delete" onSubmit={() => forget("id", id)} onClose={close}>
           <p>This deletes it for good, with its answer{file && " and file"}. Your notes and other answers stay.</p>
         </Dialog>
       )}

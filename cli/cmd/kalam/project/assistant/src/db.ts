@@ -1,4 +1,4 @@
-import { procedures } from "@kalamdb/client";
+import { KalamError, procedures } from "@kalamdb/client";
 import { KalamDialect } from "@kalamdb/client/kysely";
 import { createOfflineClient } from "@kalamdb/client/offline";
 import { Kysely } from "kysely";
@@ -12,3 +12,14 @@ export const db = createOfflineClient({ url, namespace: "app", store: false });
 // Queries and calls are checked against schema.ts, which `kalam dev` generates.
 export const q = new Kysely<Database>({ dialect: new KalamDialect(db) });
 export const call = procedures<Procedures>(db);
+
+/** Deletes a turn, or all turns of a chat. The flow app.forget removes the rest. */
+export async function forget(column: "id" | "chat", value: string) {
+  await call("app.erase", column === "id" ? { turn: value, chat_id: null } : { turn: null, chat_id: value }).execute();
+  try {
+    await q.deleteFrom("turns").where(column, "=", value).execute();
+  } catch (cause) {
+    if (!(cause instanceof KalamError && cause.code === "PERMISSION_DENIED")) throw cause;
+    throw new Error("Please wait for the answer in your latest chat, or stop it.", { cause });
+  }
+}
