@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
@@ -107,8 +106,7 @@ func (f *migrateFlags) with(ctx context.Context, args []string,
 	}
 	defer c.Close() // it has no subscriptions
 	m, err := migrate.New(ctx, migrate.Options{Client: c, Project: f.project, Out: os.Stdout,
-		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss, SkipChecks: f.skipChecks,
-		Getenv: projectSecrets(filepath.Join(dir, ".."))})
+		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss, SkipChecks: f.skipChecks})
 	if err != nil {
 		return err
 	}
@@ -166,23 +164,4 @@ func printMigrations(ctx context.Context, m *migrate.Migrator, files []*migrate.
 		}
 	}
 	return err
-}
-
-// projectSecrets returns a function that finds a secret in the environment, or else in .env. It
-// reports the latter, since that file may have a key for development.
-func projectSecrets(project string) func(string) string {
-	getenv, err := localserver.Getenv(project)
-	reported := make(map[string]bool)
-	return func(name string) string {
-		if value, ok := os.LookupEnv(name); ok {
-			return value
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "warning:", err)
-		} else if getenv(name) != "" && !reported[name] {
-			reported[name] = true
-			fmt.Fprintf(os.Stderr, "using %s from .env\n", name)
-		}
-		return getenv(name)
-	}
 }

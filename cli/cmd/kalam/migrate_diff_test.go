@@ -65,9 +65,10 @@ func TestKalam_migrate_flow_secret(t *testing.T) {
 		k.want(0, "wrote", "", "", "migrate", "diff", "edit", dir)
 		k.want(0, "already match", "", "", "migrate", "diff", "edit", dir)
 		variable := "KALAM_FLOW_APP_F_SECRET_" + name
+		writeFile(t, filepath.Join(dir, ".env"), variable+"=only-for-development")
 		k.want(1, "", variable, "", "migrate", filepath.Join(dir, "migrations"))
-		writeFile(t, filepath.Join(dir, ".env"), variable+"=key")
-		k.want(0, "applied", "using "+variable+" from .env", "", "migrate", filepath.Join(dir, "migrations"))
+		newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL, variable+"=key").
+			want(0, "applied", "", "", "migrate", filepath.Join(dir, "migrations"))
 	}
 }
 
