@@ -27,8 +27,8 @@ const (
 
 var errNoAsker = permanent(fault.New(fault.PermissionDenied, "TOOLS run as the user who wrote the "+
 	"triggering change, and this run has none: the change was not written by or for a user, is "+
-	"replayed, or was read after more than a day; write the row as a user, for example with "+
-	"EXECUTE AS USER"))
+	"replayed or imported, or was read after more than a day; write the row as a user, for "+
+	"example with EXECUTE AS USER"))
 
 // generates reports whether a version has a GENERATE step and is triggered by a table.
 func (v *Version) generates() bool {

@@ -167,6 +167,20 @@ func TestGenerate_toolsRunAsTheWriter(t *testing.T) {
 	a.eventually(alice, "SELECT who FROM shop.notes", "bob")
 }
 
+func TestGenerate_importCallsNoTools(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.noteOnce()
+	a.run(alice, askSQL(1))
+	export := a.run(alice, "EXPORT USER DATA").Rows[0]
+	a.run(root, "WAIT FOR JOB '"+export[1].Str()+"'")
+	a.run(alice, "DELETE FROM shop.asks")
+	a.run(root, answerFlow(withNote+" ON ERROR CONTINUE"))
+	a.run(alice, "IMPORT USER DATA FROM '"+export[0].Str()+"'")
+	a.answers(alice, 1, "|error 0 0 0 PERMISSION_DENIED")
+	a.expect(alice, "SELECT COUNT(*) FROM shop.notes", "0")
+}
+
 func TestGenerate_lostRightsHold(t *testing.T) {
 	t.Parallel()
 	for change, want := range map[string]string{

@@ -39,9 +39,10 @@ func (r *run) request() (*commit.Request, error) {
 }
 
 // writer returns the user who has sent the statement, or for whom a back end has. It is "" for a
-// visitor, and for a step that has the rights of a back end's flow.
+// visitor, for a step that has the rights of a back end's flow, and for the server's own writes.
+// Otherwise an import would call the tools of old questions again.
 func (r *run) writer() ident.UserID {
-	if r.id.ExemptFromRules || r.id.Caller == principal.Visitor {
+	if r.id.ExemptFromRules || r.id.Caller == principal.Visitor || r.id.Role == ident.RoleSystem {
 		return ""
 	}
 	return r.id.Acting()
