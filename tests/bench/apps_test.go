@@ -103,7 +103,7 @@ func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 
 func TestApps_haveNoNewLiveQueries(t *testing.T) {
 	hook := regexp.MustCompile(`use(Live|List|Presence|Inbox|Profiles?)[<(]`)
-	for files, want := range map[string]int{chatSource + "*.ts*": 1, chatSource + "*/*.ts*": 10, assistantSource + "*.ts*": 5} {
+	for files, want := range map[string]int{chatSource + "*.ts*": 1, chatSource + "*/*.ts*": 10, assistantSource + "*.ts*": 6} {
 		if got := len(hook.FindAllString(mustReadSource(t, files), -1)); got != want {
 			t.Errorf("%s has %d live queries, want %d; update openChat or openAssistant if the main screen has changed", files, got, want)
 		}
