@@ -25,7 +25,7 @@ import (
 // Owners that no user or group can be.
 const (
 	serverOwner ident.UserID = " (server)" // pays for the requests that are made for nobody
-	capPrefix                = " (cap) "   // with a model's name, owns what counts against its cap
+	capPrefix   string       = " (cap) "   // with a model's name, owns what counts against its cap
 )
 
 const (

@@ -1,7 +1,7 @@
 import { useQuery } from "@kalamdb/client/react";
 import { FileText } from "lucide-react";
 import { useState } from "react";
-import { db, url } from "./db";
+import { url } from "./db";
 import { Problem } from "./ui/Problem";
 
 export function Attachment({ id }: { id: string }) {
