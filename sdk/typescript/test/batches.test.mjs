@@ -107,6 +107,7 @@ test("batches", async (t) => {
 
   await run("make a tab of release 0.3 wait, by a reference to the write's own key", async (db, device) => {
     await db.mutate(add, ["loads the schema"]);
+    await until(() => [...device.items.keys()].some((key) => key.endsWith("schema/app.m")), "the schema is stored"); // the write may end first
     const { mutations } = await backlog(device, db, numbers(6).map((text) => [add, [text]]));
     const stored = [...device.items].filter(([key]) => key.includes("/outbox/")).map(([, value]) => JSON.parse(value));
     assert.deepEqual(stored.map(({ statements }) => statements[1]?.params[0]), mutations.map(({ id }, i) => (i > 3 ? `pending:${id}.0.0` : undefined)));
