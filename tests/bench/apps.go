@@ -151,6 +151,10 @@ func (r *appRelease) runLoads(
 		}
 		fmt.Fprintf(r.notes, "%s%s took %.0f s\n", prefix, load.name, time.Since(began).Seconds())
 	}
+	if nodes == 1 { // a killed server would write nothing for make profile
+		s.closeIdle()
+		return s.nodes[0].Process.Stop()
+	}
 	return nil
 }
 

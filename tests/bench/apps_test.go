@@ -149,10 +149,21 @@ func TestRun_apps_system(t *testing.T) {
 	}
 	binary := testkit.Binary(t, "kalamdb-server")
 	t.Chdir(repository)
+	profiles := t.TempDir()
+	t.Setenv("KALAM_CPU_PROFILES", profiles)
 	var out strings.Builder
 	err := run(t.Context(), []string{"-bin", binary, "-only=^apps$", "-members=3", "-time=50ms"}, &out)
 	if err != nil || strings.Count(out.String(), `"apps_`) != 14 {
 		t.Fatalf("%v, after\n%s", err, &out)
+	}
+	files, err := filepath.Glob(filepath.Join(profiles, "*.pprof"))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no profiles: %v", err)
+	}
+	for _, file := range files {
+		if info, err := os.Stat(file); err != nil || info.Size() == 0 {
+			t.Errorf("%s is empty, so make profile would leave out an app: %v", file, err)
+		}
 	}
 }
 
