@@ -407,8 +407,8 @@ bench-plans: build ## measure and write only the figures of chat products' queri
 .PHONY: bench-apps pocketbase
 pocketbase:
 	@$(call gotool,internal/tools/pocketbase,base,pocketbase)
-bench-apps: build former-server pocketbase ## measure and write only the example apps' figures in docs/reference/benchmarks.md; BENCH_DOCS= has flags
-	@go run ./tests/bench -bin $(BIN)/kalamdb-server -former '$(FORMER_SERVER)' -pocketbase .cache/pocketbase/base \
+bench-apps: build pocketbase ## measure and write only the example apps' figures in docs/reference/benchmarks.md; BENCH_DOCS= has flags
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -pocketbase .cache/pocketbase/base \
 	    -six-nodes $(BENCH_DOCS) -record-apps docs/reference/benchmarks-apps.json
 	go run ./tests/tools/docgen
 
@@ -417,9 +417,9 @@ bench-docs: build bench-retrieval bench-history bench-apps bench-plans ## measur
 	go run ./tests/tools/docgen
 
 # A profile records the path of its program, so the server runs from a temporary folder.
-PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$
+PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench|apps)$$
 .PHONY: profile
-profile: build ## record the profile that guides the compiler, from the benchmarks (12 minutes; needs sysbench and MariaDB)
+profile: build ## record the profile that guides the compiler, from the benchmarks and the example apps (about 15 minutes; needs sysbench and MariaDB)
 	@for program in sysbench mariadbd; do PATH="$$PATH:/usr/sbin" command -v $$program > /dev/null || \
 	    { echo "install $$program: without it, the profile would leave out some benchmarks"; exit 1; }; done
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; cp $(BIN)/kalamdb-server $$dir; \
@@ -437,10 +437,17 @@ crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times 
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
-bench-cluster: build ## measure the capacity of clusters against one server of this release and of 0.3; BENCH_CLUSTER= has flags
-	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
-	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^capacity$$' -nodes 3,6,9 \
-	    -former "$$(ls $(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server)" $(BENCH_CLUSTER)
+capacity = go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^capacity$$' -nodes 3,6,9
+bench-cluster: build ## measure the capacity of clusters against one server; BENCH_CLUSTER= has flags
+	@$(capacity) $(BENCH_CLUSTER)
+
+.PHONY: bench-capacity
+record_capacity = $(capacity) -record-capacity docs/reference/benchmarks-capacity.json
+bench-capacity: build ## measure and write the capacity of clusters in the README and docs/operate/capacity.md
+	@$(record_capacity) -route random
+	@$(record_capacity) -route hint -shards 36
+	@$(record_capacity) -route random -nodes 6 -mix call,groups,profiles,read,shared
+	go run ./tests/tools/docgen
 
 .PHONY: recovery bench-recovery
 recovery = go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python

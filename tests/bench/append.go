@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 // appended measures text that arrives in pieces, as the answers of a language
@@ -22,23 +24,21 @@ import (
 // and followed on the same socket. A piece is late by the time from when it was
 // to be sent until its subscriber has it.
 func (b *bench) appended(ctx context.Context) error {
-	for _, load := range []struct {
-		name       string
-		rows, pace int // pieces a second for each row
-	}{
-		{"append_rows", 1000, 5}, {"append_row", 1, 100},
+	for _, load := range []results.SteadyLoad{
+		results.Append, {Load: "append_row", PerSecond: 100, Subscribers: 1},
 	} {
-		if !b.loads.MatchString(load.name) {
+		if !b.loads.MatchString(load.Load) {
 			continue
 		}
-		if err := b.appendLoad(ctx, load.name, load.rows, load.pace); err != nil {
-			return fmt.Errorf("%s: %w", load.name, err)
+		if err := b.appendLoad(ctx, load); err != nil {
+			return fmt.Errorf("%s: %w", load.Load, err)
 		}
 	}
 	return nil
 }
 
-func (b *bench) appendLoad(ctx context.Context, name string, rows, pace int) (err error) {
+func (b *bench) appendLoad(ctx context.Context, load results.SteadyLoad) (err error) {
+	name, rows, pace := load.Name(), load.Subscribers, load.PerSecond/load.Subscribers
 	s, err := b.launch(ctx)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (b *bench) appendLoad(ctx context.Context, name string, rows, pace int) (er
 		return err
 	}
 	took, elapsed, err := arrive(ctx, answers, time.Second/time.Duration(pace))
-	if err != nil {
+	if err := cmp.Or(err, checkRate(b.duration, elapsed)); err != nil {
 		return err
 	}
 	after, err := cpuOf(s.PID())

@@ -21,7 +21,7 @@ const (
 // fanout measures how long an event of a stream takes to all who follow it.
 func (b *bench) fanout(ctx context.Context) error {
 	publish := func(s *server) (int, error) {
-		n, err := s.publish(ctx, b.duration, 0, fanoutPerSecond, content, anyRoom)
+		n, err := s.publish(ctx, b.duration, 0, fanoutPerSecond, anyRoom)
 		return n * fanoutSubscribers, err
 	}
 	spec := crowdSpec{User: "fan%d", Sockets: fanoutSubscribers, Each: 1,
@@ -36,11 +36,11 @@ func (b *bench) fanout(ctx context.Context) error {
 func (b *bench) own(ctx context.Context) error {
 	const table = "CREATE USER TABLE bench.own (id BIGINT PRIMARY KEY, sent BIGINT, body TEXT)"
 	write := func(s *server) (int, error) {
-		return s.pace(ctx, b.duration, ownPerSecond, func(n int) []byte {
+		return s.sendAtRate(ctx, b.duration, ownPerSecond, func(n int, due time.Time) []byte {
 			const prime = 7919 // has the users come in no order
 			return fmt.Appendf(nil, `{"sql":"EXECUTE AS USER 'own%d' (INSERT INTO bench.own `+
 				`(id, sent, body) VALUES ($1, $2, $3))","params":[%d,%d,%q]}`,
-				n*prime%ownSubscribers, n, time.Now().UnixNano(), content)
+				n*prime%ownSubscribers, n, due.UnixNano(), content)
 		})
 	}
 	return b.toldTo(ctx, []string{table}, crowdSpec{User: "own%d", Sockets: ownSubscribers, Each: 1,
@@ -74,11 +74,12 @@ func (b *bench) toldTo(ctx context.Context, statements []string, spec crowdSpec,
 	if err != nil {
 		return err
 	}
+	deadline := time.Now().Add(b.duration + maxLag)
 	want, err := write(s)
 	if err != nil {
 		return err
 	}
-	if err := retry.Sleep(ctx, time.Second); err != nil {
+	if err := retry.Sleep(ctx, time.Until(deadline)); err != nil {
 		return err
 	}
 	after, err := cpuOf(s.PID())
@@ -90,7 +91,8 @@ func (b *bench) toldTo(ctx context.Context, statements []string, spec crowdSpec,
 		return err
 	}
 	if a.Told != want {
-		return fmt.Errorf("%d changes were told instead of %d", a.Told, want)
+		return fmt.Errorf("%d changes instead of %d had arrived %v after the load; "+
+			"if the machine is busy, measure again when it is idle", a.Told, want, maxLag)
 	}
 	each := after.since(before).server.Seconds() * 1e6 / float64(max(want, 1))
 	for _, part := range []struct {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 // Sizes of groups.
@@ -28,24 +30,24 @@ func createGroup(id, member string, members int) []string {
 }
 
 // insertInto returns the request that inserts a message into a group.
-func insertInto(group string, n int) []byte {
+func insertInto(group string, n int, sent time.Time) []byte {
 	return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.\"%s\".talk (id, sent, body) `+
-		`VALUES ($1, $2, $3)","params":[%d,%d,%q]}`, group, n, time.Now().UnixNano(), content)
+		`VALUES ($1, $2, $3)","params":[%d,%d,%q]}`, group, n, sent.UnixNano(), content)
 }
 
 // room measures how long a message in a group takes to its members, who are all connected.
 func (b *bench) room(ctx context.Context) error {
-	setUp := append([]string{createTalk}, createGroup("room", "member", fanoutSubscribers)...)
+	load := results.Group
+	setUp := append([]string{createTalk}, createGroup("room", "member", load.Subscribers)...)
 	write := func(s *server) (int, error) {
-		n, err := s.pace(ctx, b.duration, fanoutPerSecond, func(n int) []byte {
-			return insertInto("room", n)
+		n, err := s.sendAtRate(ctx, b.duration, load.PerSecond, func(n int, due time.Time) []byte {
+			return insertInto("room", n, due)
 		})
-		return n * fanoutSubscribers, err
+		return n * load.Subscribers, err
 	}
-	return b.toldTo(ctx, setUp, crowdSpec{User: "member%d", Sockets: fanoutSubscribers, Each: 1,
-		SQL: `SELECT * FROM bench."room".talk`}, write, "group", fmt.Sprintf(
-		"from sending an INSERT into a group until a member has it, all follow it, %d a second",
-		fanoutPerSecond))
+	return b.toldTo(ctx, setUp, crowdSpec{User: "member%d", Sockets: load.Subscribers, Each: 1,
+		SQL: `SELECT * FROM bench."room".talk`}, write, load.Name(),
+		"from when an INSERT into a group was due until a member has it; all members subscribe")
 }
 
 // groups measures inserts into a group of few members and of many, and a SELECT over all groups
@@ -108,7 +110,7 @@ func (b *bench) insertsInGroups(ctx context.Context, s *server) error {
 				return err
 			}
 			n, err := s.pace(ctx, b.duration/turns, 1000, func(n int) []byte {
-				return insertInto(g, inserts[i]+n)
+				return insertInto(g, inserts[i]+n, time.Now())
 			})
 			if err != nil {
 				return err

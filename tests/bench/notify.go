@@ -4,21 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 const (
-	subscribers = 1000
-	more        = 2000 // further ones, whose memory is measured
-	writers     = 8    // of the notification test; each writes to its own users
+	more    = 2000 // further ones, whose memory is measured
+	writers = 8    // of the notification test; each writes to its own users
 )
 
-// notify measures what a subscriber costs that hears nothing, and the time
-// from sending an INSERT until its subscriber has the change.
+// notify measures the memory of an idle subscriber, the latency of an INSERT to its subscriber at a
+// fixed rate, and the highest rate.
 func (b *bench) notify(ctx context.Context) (err error) {
 	s, err := b.launch(ctx)
 	if err != nil {
@@ -32,7 +32,7 @@ func (b *bench) notify(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	all, err := s.subscribeAll(ctx, 0, subscribers)
+	all, err := s.subscribeAll(ctx, 0, results.Notify.Subscribers)
 	defer closeAll(all)
 	if err != nil {
 		return err
@@ -40,11 +40,37 @@ func (b *bench) notify(ctx context.Context) (err error) {
 	if err := b.idleSubscribers(ctx, s); err != nil {
 		return err
 	}
+	if err := b.notifyLatency(ctx, s, all); err != nil {
+		return err
+	}
 	return b.load(ctx, Figure{Name: "notify", Durability: "sync", Clients: writers,
-		Conditions: "from sending an INSERT until its subscriber has the change, " +
-			strconv.Itoa(subscribers) + " subscribers"}, s.PID(), func(i int) (client, error) {
-		return s.notifier(all, i)
+		Conditions: fmt.Sprintf("INSERTs at full speed, each to one of %d subscribers", len(all)),
+	}, s.PID(), func(i int) (client, error) { return s.notifier(all, i, 0) })
+}
+
+func (b *bench) notifyLatency(ctx context.Context, s *server, all []*subscriber) (err error) {
+	load := results.Notify
+	if !b.loads.MatchString(load.Load) {
+		return nil
+	}
+	var clients [writers]client
+	for i := range clients {
+		if clients[i], err = s.notifier(all, i, 1); err != nil {
+			return err
+		}
+		defer clients[i].close()
+	}
+	took, err := atRate(ctx, b.duration, load.PerSecond, writers, func(n int, _ time.Time) error {
+		return clients[n%writers].step(n / writers)
 	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(took)
+	o := outcome{latencies: took}
+	return b.reportVariants(Figure{Name: load.Name(), Durability: "sync", Clients: len(all),
+		Conditions: "from when an INSERT was due until it is answered and its subscriber has the change",
+	}, []variant{{"_p50", "ms", millis(o.at(0.5))}, {"_p99", "ms", millis(o.at(0.99))}})
 }
 
 // idleSubscribers measures what more subscribers take, beside those that are
@@ -55,7 +81,7 @@ func (b *bench) idleSubscribers(ctx context.Context, s *server) error {
 		return err
 	}
 	before, beforeErr := memory(s.PID(), keyResident)
-	extra, err := s.subscribeAll(ctx, subscribers, more)
+	extra, err := s.subscribeAll(ctx, results.Notify.Subscribers, more)
 	defer closeAll(extra)
 	if err != nil {
 		return err
@@ -71,7 +97,7 @@ func (b *bench) idleSubscribers(ctx context.Context, s *server) error {
 	return b.report(Figure{Name: "memory_per_idle_subscriber",
 		Value: (after - before) / 1024 / more, Unit: "KB", Durability: "none", Clients: more,
 		Conditions: fmt.Sprintf("resident memory for %d beside %d, one socket and one live query "+
-			"each, of a user each", more, subscribers)})
+			"each, of a user each", more, results.Notify.Subscribers)})
 }
 
 // subscribeAll opens count live queries, each of a user of its own. What was
@@ -125,7 +151,7 @@ func (s *server) subscribe(ctx context.Context, user string) (*subscriber, error
 
 // notifier writes to one of its subscribers after another. The write and the
 // reading of its notification run side by side, as in life.
-func (s *server) notifier(all []*subscriber, first int) (client, error) {
+func (s *server) notifier(all []*subscriber, first, conversation int) (client, error) {
 	auth := blackbox.Basic(blackbox.RootUser, blackbox.RootPassword)
 	var mine []*subscriber
 	var conns []*blackbox.Wire
@@ -140,7 +166,7 @@ func (s *server) notifier(all []*subscriber, first int) (client, error) {
 	return client{step: func(n int) error {
 		i := n % len(mine)
 		body := fmt.Sprintf(`{"sql":"INSERT INTO bench.written (conversation, id, content) `+
-			`VALUES (0, $1, $2)","params":[%d,"%s"]}`, n, content)
+			`VALUES (%d, $1, $2)","params":[%d,"%s"]}`, conversation, n, content)
 		go func() {
 			_, err := conns[i].Do([]byte(body))
 			written <- err

@@ -21,7 +21,7 @@ import (
 )
 
 // recordedParts are the parts and loads whose figures the docs show. With -time 3s they should take
-// under 12 minutes on 2 cores, of which creating a million users takes three.
+// under 14 minutes on 2 cores, of which creating a million users takes three.
 var recordedParts = []struct {
 	part, loads string
 	timeFactor  float64 // of -time
@@ -31,9 +31,9 @@ var recordedParts = []struct {
 	{"sysbench", "/16$", 1},
 	{"sql", "", 1},
 	{"search", "^search_(words|insert_100)$", 1},
-	{"notify", "", 2},
-	{"room", "", 4}, // sends only five messages a second
-	{"append", "^append_rows$", 2},
+	{"notify", "", 10}, // long runs give a p99 enough samples, and make a backlog exceed maxLag
+	{"room", "", 10},
+	{"append", "^append_rows$", 10},
 	{"reconnect", "", 1},
 	{"flows", "^flow$", 1},
 	{"points", "", 1},
@@ -91,14 +91,10 @@ func (b *bench) recordHistory(ctx context.Context, path string) error {
 // recordApps measures the part apps, and saves its figures.
 func (b *bench) recordApps(ctx context.Context, path string) error {
 	o := b.appsOptions
-	if b.former == "" || o.pocketBase == "" || !o.sixNodes {
-		return errors.New("-record-apps needs -former, -pocketbase and -six-nodes; run make bench-apps")
+	if o.pocketBase == "" || !o.sixNodes {
+		return errors.New("-record-apps needs -pocketbase and -six-nodes; run make bench-apps")
 	}
 	pocketBase, err := buildinfo.ReadFile(o.pocketBase)
-	if err != nil {
-		return err
-	}
-	former, err := programVersion(ctx, b.former, 1)
 	if err != nil {
 		return err
 	}
@@ -106,7 +102,7 @@ func (b *bench) recordApps(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	run.Former, run.PocketBase = former, strings.TrimPrefix(pocketBase.Main.Version, "v")
+	run.PocketBase = strings.TrimPrefix(pocketBase.Main.Version, "v")
 	run.Seconds, run.Members = b.duration.Seconds(), o.members
 	return run.WriteApps(path)
 }

@@ -43,16 +43,20 @@ const createEvents = "CREATE STREAM TABLE bench.events (id BIGINT PRIMARY KEY, r
 
 // publish inserts events for a time, so many a second.
 func (s *server) publish(ctx context.Context, d time.Duration, from, perSecond int,
-	body string, room func(n int) int,
+	room func(n int) int,
 ) (int, error) {
-	return s.pace(ctx, d, perSecond, func(n int) []byte {
-		return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.events (id, room, sent, body) `+
-			`VALUES ($1, $2, $3, $4)","params":[%d,%d,%d,%q]}`,
-			from+n, room(n), time.Now().UnixNano(), body)
+	return s.sendAtRate(ctx, d, perSecond, func(n int, due time.Time) []byte {
+		return insertEvent(from+n, room(n), due, content)
 	})
 }
 
-// pace sends statements for a time, so many a second, and returns their number.
+func insertEvent(id, room int, sent time.Time, body string) []byte {
+	return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.events (id, room, sent, body) `+
+		`VALUES ($1, $2, $3, $4)","params":[%d,%d,%d,%q]}`, id, room, sent.UnixNano(), body)
+}
+
+// pace sends at most perSecond statements a second for d, and returns their number. It slows down
+// with the server, so use sendAtRate to measure a delivery's latency.
 func (s *server) pace(ctx context.Context, d time.Duration, perSecond int,
 	request func(n int) []byte,
 ) (n int, err error) {
@@ -117,7 +121,9 @@ func (b *bench) stalled(ctx context.Context) (err error) {
 		return err
 	}
 	// What the network holds is filled first.
-	n, err := s.publish(ctx, b.duration, at, eventsPerSecond, strings.Repeat("x", 16<<10), anyRoom)
+	n, err := s.pace(ctx, b.duration, eventsPerSecond, func(n int) []byte {
+		return insertEvent(at+n, 0, time.Now(), strings.Repeat("x", 16<<10))
+	})
 	if err != nil {
 		return err
 	}
@@ -141,7 +147,7 @@ func (b *bench) stalled(ctx context.Context) (err error) {
 func (b *bench) delivery(
 	ctx context.Context, s *server, c *crowd, from int, name, conditions string,
 ) (next int, err error) {
-	n, err := s.publish(ctx, b.duration, from, eventsPerSecond, content, anyRoom)
+	n, err := s.publish(ctx, b.duration, from, eventsPerSecond, anyRoom)
 	if err != nil {
 		return 0, err
 	}
@@ -218,7 +224,7 @@ func (b *bench) rooms(ctx context.Context) (err error) {
 			return err
 		}
 		const perSecond = 200
-		told, err := s.publish(ctx, b.duration, from*1_000_000, perSecond, content,
+		told, err := s.publish(ctx, b.duration, from*1_000_000, perSecond,
 			func(i int) int { return from + i%(n-from) })
 		if err != nil {
 			return err

@@ -7,8 +7,8 @@ const AppsFile = "docs/reference/benchmarks-apps.json"
 
 // AppCost is one measurement of the example apps, with formatted figures.
 type AppCost struct {
-	Label, Unit             string
-	Own, Former, PocketBase string // PocketBase is empty except for plain delivery
+	Label, Unit     string
+	Own, PocketBase string // PocketBase is empty except for plain delivery
 }
 
 // AppCosts returns the figures of the part apps, or an error that lists the missing ones.
@@ -36,13 +36,24 @@ func (r Run) AppCosts() ([]AppCost, error) {
 		{"activity_users", fmt.Sprint("active users in rooms of ", r.Members), "per core"},
 	} {
 		cost := AppCost{Label: c.label, Unit: c.unit, Own: Number(l.get("apps_" + c.name))}
-		if c.name != "assistant" { // which 0.4 can't run
-			cost.Former = Number(l.get("apps_former_" + c.name))
-		}
 		if c.name == "plain" {
 			cost.PocketBase = Number(l.get("apps_pocketbase"))
 		}
 		list = append(list, cost)
+	}
+	return list, l.missing
+}
+
+// AppTimes returns the main costs in milliseconds of processor time, for the README.
+func (r Run) AppTimes() ([]AppCost, error) {
+	l := newLookup(r)
+	ms := func(name string) string { return Number(l.get("apps_"+name) * l.get("apps_insert") / 1000) }
+	message := fmt.Sprintf("a message to %d members", r.Members)
+	list := []AppCost{
+		{message + ", with one subscription each", "ms", ms("plain"), ms("pocketbase")},
+		{message + "' complete chat screens", "ms", ms("delivery"), ""},
+		{"the same with typing and read receipts, at a message a second", "ms", ms("activity"), ""},
+		{"the assistant's streamed answer of 300 tokens, from a mock model", "ms", ms("assistant"), ""},
 	}
 	return list, l.missing
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +22,44 @@ func recorded(t *testing.T) results.Run {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, s := range []results.SteadyLoad{results.Notify, results.Group, results.Append} {
+		r.Figures[results.Key(s.Name()+"_p50", s.Subscribers)] = 1
+		r.Figures[results.Key(s.Name()+"_p99", s.Subscribers)] = 7
+	}
 	return r
+}
+
+func TestRun_showsOnlyLatenciesAtTheStatedRate(t *testing.T) {
+	r := recorded(t)
+	const want = "**7.0 ms** (p99) from an INSERT to its subscriber, with 1,000 subscribers and 500 inserts a second."
+	with, err := r.Summarize()
+	if err != nil || with.Headlines[0] != want || with.Measurements[0].Result != "1.0 ms; 7.0 ms" {
+		t.Fatalf("got %+v, %v", with, err)
+	}
+	delete(r.Figures, "notify_at_500_p99/1000")
+	r.Add("notify_at_400_p99/1000", 7)
+	r.Add("notify_p99/8", 7)
+	without, err := r.Summarize()
+	if err != nil || !slices.Equal(without.Headlines, with.Headlines[1:]) ||
+		!slices.Equal(without.Measurements, with.Measurements[1:]) {
+		t.Errorf("got %+v, %v", without, err)
+	}
+	if err := r.Write(filepath.Join(t.TempDir(), "run.json")); err == nil {
+		t.Error("a run without a latency was written")
+	}
+}
+
+func TestRun_AppTimes(t *testing.T) {
+	r := results.Run{Figures: map[string]float64{
+		"apps_insert": 250, "apps_plain": 16, "apps_pocketbase": 100, "apps_delivery": 1, "apps_activity": 1,
+	}}
+	if _, err := r.AppTimes(); err == nil {
+		t.Error("a missing figure was not reported")
+	}
+	r.Add("apps_assistant", 1)
+	if got, err := r.AppTimes(); err != nil || got[0].Own != "4.0" || got[0].PocketBase != "25" {
+		t.Errorf("got %v, %v", got, err)
+	}
 }
 
 func TestRun_Write(t *testing.T) {

@@ -28,7 +28,6 @@ type Run struct {
 	MySQL      string `json:"mysql,omitempty"`
 	Sysbench   string `json:"sysbench,omitempty"`
 	PocketBase string `json:"pocketbase,omitempty"`
-	Former     string `json:"former,omitempty"` // the previous release
 
 	// The flags -time, -million, -messages and -members of tests/bench.
 	Seconds  float64 `json:"seconds,omitempty"`
@@ -73,6 +72,9 @@ func Read(path string) (r Run, err error) {
 // error and leaves the file unchanged.
 func (r Run) Write(path string) error {
 	l := newLookup(r)
+	for _, s := range steadyLoads {
+		l.get(s.key("p99")) // a stored run may lack these, but a new one must not
+	}
 	if _, err := l.summarize(); err != nil {
 		return err
 	}

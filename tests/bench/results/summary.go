@@ -37,8 +37,6 @@ func (r Run) Summarize() (Summary, error) { return newLookup(r).summarize() }
 
 // Keys of the figures that appear in several places.
 const (
-	notifyRate       = "notify/8"
-	notifyP99        = "notify_p99/8"
 	subscriberMemory = "memory_per_idle_subscriber/2000"
 	resumeTime       = "resume_all/10000"
 	usersMemory      = "users_signed_in_rss"
@@ -51,7 +49,7 @@ const (
 func (l *lookup) summarize() (Summary, error) {
 	s := Summary{
 		Comparisons:      slices.Concat(l.requests(), l.statements(), l.searches()),
-		Measurements:     slices.Concat(l.liveQueries(), l.storage()),
+		Measurements:     slices.Concat(l.latencies(), l.liveQueries(), l.storage()),
 		Headlines:        l.headlines(),
 		SubscriberBytes:  l.get(subscriberMemory) * (1 << 10),
 		UserBytes:        (l.get(usersMemory) - l.get(idleMemory)) * (1 << 20) / float64(l.Million),
@@ -132,12 +130,8 @@ func (l *lookup) searches() []Comparison {
 func (l *lookup) liveQueries() []Measurement {
 	const area = "live queries"
 	return []Measurement{
-		{area, fmt.Sprintf("INSERT to subscriber, p99: 1,000 subscribers, and 8 writers at full speed "+
-			"(%s inserts a second)", Number(l.get(notifyRate))), l.format(notifyP99, "ms")},
-		{area, "a message to a group of 1,000 connected members, p99, at 5 messages a second",
-			l.format("group_p99/1000", "ms")},
-		{area, "streamed text to its subscriber, p99: 1,000 rows each grow by 8 bytes 5 times a second",
-			l.format("append_rows_p99/1000", "ms")},
+		{area, "inserts that each reach one of 1,000 subscribers, from 8 writers at full speed",
+			Number(l.get("notify/8")) + "/s"},
 		{area, "memory per idle subscriber, with its socket", l.format(subscriberMemory, "KiB")},
 		{area, "10,000 sockets reconnect at once and resume; 1,000 have missed a change",
 			l.format(resumeTime, "s")},
@@ -167,12 +161,14 @@ func (l *lookup) storage() []Measurement {
 }
 
 // headlines has only figures that need no client of ours: HTTP, WebSocket and MySQL's protocol.
-func (l *lookup) headlines() []string {
+func (l *lookup) headlines() (list []string) {
 	inserts := l.request("", "", "stock_", "insert/16")
 	reads := l.request("", "", "stock_", "select_by_key/16")
-	return []string{
-		fmt.Sprintf("**%s** from an INSERT to its WebSocket subscriber (p99), with 1,000 subscribers "+
-			"under full load.", l.format(notifyP99, "ms")),
+	if l.measured(Notify) {
+		list = append(list, fmt.Sprintf("**%s** (p99) from %s.",
+			l.format(Notify.key("p99"), "ms"), Notify.description()))
+	}
+	return append(list,
 		fmt.Sprintf("**%s inserts a second** from 16 ordinary HTTP clients, %.2f times "+
 			"PostgreSQL's rate; reads by key reach %.2f times.",
 			Number(l.get("stock_insert/16")), inserts.PostgreSQL, reads.PostgreSQL),
@@ -181,7 +177,7 @@ func (l *lookup) headlines() []string {
 			Number(l.get(pointSelect)), l.sysbenchRatio(pointSelect), l.sysbenchRatio(readWrite)),
 		fmt.Sprintf("**%s users** with a row each in %s of memory; the server starts in %s.",
 			thousands(l.Million), l.format(usersMemory, "MiB"), l.format(usersStart, "s")),
-	}
+	)
 }
 
 // Number rounds a positive figure to two significant digits, or three from 100 on: 0.52, 6.4, 294

@@ -105,11 +105,33 @@ func appsTable(root string) (string, error) {
 	list, err := run.AppCosts()
 	var lines []string
 	for _, c := range list {
-		lines = append(lines, strings.Join([]string{c.Label, c.Unit, c.Own, c.Former, c.PocketBase}, "|"))
+		lines = append(lines, strings.Join([]string{c.Label, c.Unit, c.Own, c.PocketBase}, "|"))
 	}
-	return rows(2, "measurement|unit|this release|previous release|PocketBase", lines...) +
-		fmt.Sprintf("\n%s,\nwith the previous release `%s` and PocketBase %s.\n", measuredOn(run),
-			run.Former, run.PocketBase) + trialWarning(run), err
+	return rows(2, "measurement|unit|KalamDB|PocketBase", lines...) +
+		fmt.Sprintf("\n%s,\nwith PocketBase %s.\n", measuredOn(run), run.PocketBase) +
+		trialWarning(run), err
+}
+
+// appsSummary returns the README's table of the example apps.
+func appsSummary(root string) (string, error) {
+	run, err := results.Read(filepath.Join(root, results.AppsFile))
+	if err != nil {
+		return "", err
+	}
+	list, err := run.AppTimes()
+	var lines []string
+	for _, c := range list {
+		rival := "not measured"
+		if c.PocketBase != "" {
+			rival = c.PocketBase + " " + c.Unit
+		}
+		lines = append(lines, fmt.Sprintf("%s|%s %s|%s", c.Label, c.Own, c.Unit, rival))
+	}
+	table := rows(1, "the server's processor time for|KalamDB|PocketBase "+run.PocketBase, lines...)
+	if warning := trialWarning(run); warning != "" {
+		table += "\n" + warning
+	}
+	return table, err
 }
 
 func plansTable(root string) (string, error) {

@@ -10,7 +10,7 @@ type cost struct {
 	source string
 }
 
-// Costs that no data file has. When you measure one again, update the release in its source.
+// Costs that no data file has. When you measure one again, update the year in its source.
 var (
 	busyNode    = cost{"memory of a busy node", 385, "MB", threeNodes}
 	groupMemory = cost{"memory per replica", 0.82, "MB", threeNodes}
@@ -18,16 +18,16 @@ var (
 	rowDisk     = cost{"disk per hot row with its history", 1067, "B", threeNodes}
 	snapshot    = cost{"copying a shard", 110_000, "rows/s", threeNodes}
 	failover    = cost{"a shard's longest failover", 2.9, "s",
-		"`BenchmarkRaftFailover` in `core/raft`, before release 0.2"}
+		"`BenchmarkRaftFailover` in `core/raft`, in 2026"}
 	actBytes = cost{"audit entry for acting as a user", 93, "B",
-		"`BenchmarkLog/10` in `core/audit`, before release 0.2"}
+		"`BenchmarkLog/10` in `core/audit`, in 2026"}
 	sync = cost{"slowest fdatasync of 4,000 bytes", 0.136, "ms",
-		"the test machine, before release 0.2"}
+		"the test machine, in 2026"}
 	keyDisk = cost{"local disk per cold row", 187, "B",
 		"[team chat](../reference/benchmarks.md#years-of-history), with both of its indexes"}
 )
 
-const threeNodes = "three nodes on one machine, before release 0.2"
+const threeNodes = "three nodes on one machine, in 2026"
 
 // allCosts returns the costs other than processor time for requests.
 func allCosts(bench results.Summary) []cost {

@@ -35,6 +35,10 @@ func figureBlocks(root string) (map[string][]block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.AppsFile, err)
 	}
+	appTimes, err := appsSummary(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.AppsFile, err)
+	}
 	plans, err := plansTable(root)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.PlansFile, err)
@@ -56,7 +60,8 @@ func figureBlocks(root string) (map[string][]block, error) {
 		},
 		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
 		"README.md": {
-			{"figures", bullets(bench.Headlines)}, {"capacity", capacitySummary(measured)},
+			{"apps", appTimes}, {"figures", bullets(bench.Headlines)},
+			{"capacity", capacitySummary(measured)},
 		},
 	}, nil
 }
@@ -117,15 +122,11 @@ func costTable(bench results.Summary) string {
 func capacityTable(measured []results.Capacity) string {
 	var lines []string
 	for _, m := range measured {
-		former := ""
-		if m.FormerRatio > 0 {
-			former = fmt.Sprintf("%.1f", m.FormerRatio)
-		}
-		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f–%.1f)|%s",
-			m.Mix, m.Route, m.Nodes, m.Shards, m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High, former))
+		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f–%.1f)",
+			m.Mix, m.Route, m.Nodes, m.Shards, m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High))
 	}
 	return rows(2, "mix|route|nodes|shards|one server (µs)|all nodes (µs)|busiest node (µs)|"+
-		"capacity (range)|against release 0.3", lines...)
+		"capacity (range)", lines...)
 }
 
 // capacitySummary returns a table of the chat mix's ratios, or "" if there are none.
