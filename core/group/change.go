@@ -92,6 +92,11 @@ func (g *Groups) Change(ctx context.Context, c Change) (out Outcome, err error) 
 func (g *Groups) changeHere(
 	ctx context.Context, s ident.ShardID, c Change, emit func(Outcome) error,
 ) error {
+	if c.Kind == Create {
+		if err := g.catchUp(ctx); err != nil {
+			return err
+		}
+	}
 	leave, err := g.turns.Enter(ctx, string(c.Group))
 	if err != nil {
 		return err

@@ -80,6 +80,18 @@ func (g *Groups) Reserve(ctx context.Context, id string) (leave func(), err erro
 	return g.ids.Enter(ctx, id)
 }
 
+// catchUp gives hasRows all acknowledged tables. A shard can have rows of a table that this node's
+// catalogue lacks.
+func (g *Groups) catchUp(ctx context.Context) error {
+	if err := g.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return err
+	}
+	if leader, _ := g.Log.Leader(ident.SystemShard); leader == g.Log.Node() {
+		return nil // the statement runs here, and has caught up
+	}
+	return g.Catalog.Refresh()
+}
+
 // hasRows reports whether a user has rows, or belongs to groups.
 func (g *Groups) hasRows(v *store.View, u ident.UserID) (bool, error) {
 	tables := append(g.Catalog.Snapshot().All(), catalog.KeptJoined.Table())
