@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -144,7 +145,7 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 			return nil, err
 		}
 	}
-	return said("flow %s created, version %d", name, f.Number), s.save(ctx, f, also...)
+	return said("flow %s created, version %d", name, f.Number), s.save(applied.Mark(ctx), f, also...)
 }
 
 // checkSourceRight refuses a table that the caller may not read. It comes before check, whose

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -88,7 +89,7 @@ func (s *Service) update(ctx context.Context, c *statement.Call, r *ast.FlowRef,
 			return err
 		}
 		a = said("flow %s %s", f.FullName(), done)
-		return s.save(ctx, f)
+		return s.save(applied.Mark(ctx), f)
 	})
 	return a, err
 }
@@ -164,7 +165,8 @@ func (s *Service) drop(ctx context.Context, c *statement.Call, n *ast.DropFlow) 
 		if err != nil {
 			return err
 		}
-		if err := s.Write(ctx, catalog.KeptFlows.Delete(f.FullName(), f.stored)); err != nil {
+		err = s.Write(applied.Mark(ctx), catalog.KeptFlows.Delete(f.FullName(), f.stored))
+		if err != nil {
 			return err
 		}
 		a = said("flow %s dropped", f.FullName())

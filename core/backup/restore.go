@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -87,7 +88,8 @@ func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 			return job.Record{}, err
 		}
 	}
-	return b.Jobs.Start(ctx, job.Request{Kind: job.Restore, Owner: r.By, Params: params})
+	return b.Jobs.Start(applied.Mark(ctx),
+		job.Request{Kind: job.Restore, Owner: r.By, Params: params})
 }
 
 func (b *Backups) checkRestore(ctx context.Context, r *Restore) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 )
 
 // Options configure a Manager. Zero fields mean the defaults.
@@ -216,6 +217,9 @@ func (m *Manager) StartIn(ctx context.Context, s Store, r Request) (Record, erro
 	a.rec.State = Queued
 	rec := a.rec
 	a.mu.Unlock()
+	if request, _ := applied.Pending(ctx); request != nil {
+		ctx = applied.MarkWith(ctx, string(rec.ID))
+	}
 	if err := s.Put(ctx, rec); err != nil {
 		m.leave(a)
 		m.forgetActor(a)

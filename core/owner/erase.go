@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -143,7 +144,7 @@ func (o *Owners) beginErasing(
 	if err != nil {
 		return e, err
 	}
-	return e, o.Accounts.PutWith(ctx, &next, seq, write)
+	return e, o.Accounts.PutWith(applied.MarkWith(ctx, e.Name()), &next, seq, write)
 }
 
 // keepErasing starts the job of an erasure, unless one is running or the erasure has ended. ERASE

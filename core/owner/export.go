@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -108,7 +109,11 @@ func (o *Owners) export(
 	if err := o.Put(ctx, catalog.KeptExports, e.ID, e, 0); err != nil {
 		return e, err
 	}
-	rec, err := o.Jobs.Start(ctx, req)
+	starting := ctx
+	if req.Kind == job.Copy { // a second export does no harm
+		starting = applied.Mark(ctx)
+	}
+	rec, err := o.Jobs.Start(starting, req)
 	e.Job = rec.ID
 	if err != nil {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 )
 
 // Import has the rows and files of an archive be an owner's.
@@ -95,7 +96,7 @@ func (o *Owners) Import(
 	if err != nil {
 		return job.Record{}, fault.Wrap(fault.Internal, err, "start an import")
 	}
-	return o.Jobs.Start(ctx, job.Request{Kind: job.Import, Owner: i.By,
+	return o.Jobs.Start(applied.Mark(ctx), job.Request{Kind: job.Import, Owner: i.By,
 		Params: map[string]string{importOf: string(doc)}})
 }
 

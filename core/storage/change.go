@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -50,7 +51,7 @@ func (r *Registry) Create(ctx context.Context, id ident.StorageID, kind string,
 	if notice, err = r.try(ctx, def); err != nil {
 		return "", err
 	}
-	return notice, r.put(ctx, def, 0)
+	return notice, r.put(applied.Mark(ctx), def, 0)
 }
 
 func (r *Registry) free(id ident.StorageID) error {
@@ -95,7 +96,7 @@ func (r *Registry) Alter(ctx context.Context, id ident.StorageID, s ast.StorageS
 			return "", err
 		}
 	}
-	return notice, r.put(ctx, def, seq)
+	return notice, r.put(applied.Mark(ctx), def, seq)
 }
 
 // set checks settings and puts them into def.
@@ -264,7 +265,8 @@ func (r *Registry) Drop(ctx context.Context, t *system.Tables, id ident.StorageI
 			"them another storage first", id, use.Tables, use.Users)
 	}
 	o, opening := r.find(ctx, id)
-	if err := t.Write(ctx, catalog.KeptStorages.Delete(string(id), seq)); err != nil {
+	err = t.Write(applied.Mark(ctx), catalog.KeptStorages.Delete(string(id), seq))
+	if err != nil {
 		return nil, err
 	}
 	r.forget(id)

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -64,7 +65,20 @@ func (t *Tables) Put(ctx context.Context, k *catalog.Kept, name string, doc any,
 
 // Write commits writes of the tables, all or none. A refusal is an error.
 func (t *Tables) Write(ctx context.Context, writes ...writeset.Write) error {
-	_, err := t.Commit(ctx, nil, writes...)
+	r, work := applied.Pending(ctx)
+	if r == nil || t.shard != ident.SystemShard {
+		_, err := t.Commit(ctx, nil, writes...)
+		return err
+	}
+	if err := r.Check(); err != nil { // a copy that changed nothing has left a result, but no mark
+		return err
+	}
+	mark := &command.Request{ID: r.MarkID(), Hash: r.Hash, Result: []byte(work)}
+	out, err := t.Commit(ctx, mark, writes...)
+	if out.Repeat {
+		return applied.ErrRepeated
+	}
+	r.Marked.Store(err == nil)
 	return err
 }
 

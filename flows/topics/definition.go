@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -143,7 +144,7 @@ func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateTo
 	if t.ID, err = s.nextID(ctx); err != nil {
 		return "", err
 	}
-	if err := s.Put(ctx, catalog.KeptTopics, t.Name, t, 0); err != nil {
+	if err := s.Put(applied.Mark(ctx), catalog.KeptTopics, t.Name, t, 0); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("topic %s created", t.Name), s.Load()
@@ -193,7 +194,7 @@ func (s *Service) alter(ctx context.Context, c *statement.Call, n *ast.AlterTopi
 		done, err = dropSource(c, t, n.Drop)
 	}
 	if err == nil {
-		err = s.Put(ctx, catalog.KeptTopics, t.Name, t, seq)
+		err = s.Put(applied.Mark(ctx), catalog.KeptTopics, t.Name, t, seq)
 	}
 	if err != nil {
 		return "", err
@@ -269,7 +270,7 @@ func (s *Service) drop(ctx context.Context, n *ast.DropTopic) (string, error) {
 	case seq == 0:
 		return "", noTopic(n.Topic)
 	}
-	if err := s.Write(ctx, catalog.KeptTopics.Delete(n.Topic, seq)); err != nil {
+	if err := s.Write(applied.Mark(ctx), catalog.KeptTopics.Delete(n.Topic, seq)); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("topic %s dropped", n.Topic), s.Load()

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	tables "github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -202,7 +203,7 @@ func (a *accounts) drop(ctx context.Context, c *statement.Call, n *ast.DropUser)
 	now := a.Now().UTC()
 	u.Deleted = &now // the password stays for RESTORE USER
 	auth.EndLogins(u, a.Now())
-	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
+	if err := a.Accounts.PutAccount(applied.Mark(ctx), u, seq); err != nil {
 		return "", err
 	}
 	a.payerChanged()
@@ -238,7 +239,7 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 		u.Guest = &ddl.Guest{Seen: a.Now().UTC(), TokensEnd: u.Guest.TokensEnd}
 	}
 	auth.EndLogins(u, a.Now())
-	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
+	if err := a.Accounts.PutAccount(applied.Mark(ctx), u, seq); err != nil {
 		return "", err
 	}
 	a.payerChanged()
@@ -308,13 +309,13 @@ func (a *accounts) put(
 	ctx context.Context, u *ddl.User, seq clock.Seq, also ...writeset.Write,
 ) error {
 	if u.Storage == "" {
-		return a.Accounts.PutWith(ctx, u, seq, also...)
+		return a.Accounts.PutWith(applied.Mark(ctx), u, seq, also...)
 	}
 	_, err := a.Schema.Exclusively(ctx, func(ctx context.Context, t *tables.Tables) (string, error) {
 		if err := a.Storages.Exists(u.Storage); err != nil {
 			return "", err
 		}
-		return "", a.Accounts.Over(t).PutWith(ctx, u, seq, also...)
+		return "", a.Accounts.Over(t).PutWith(applied.Mark(ctx), u, seq, also...)
 	})
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -202,7 +203,7 @@ func (s *steps) show(ctx context.Context, a *Adoption) error {
 		}
 		writes = append(writes, also...)
 	}
-	return s.Write(ctx, writes...)
+	return s.Write(applied.Mark(ctx), writes...)
 }
 
 // Names of hidden tables have a sign that no statement can write.

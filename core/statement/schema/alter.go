@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -123,6 +124,9 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		s.warnOfExcludedRows(ctx, c, t, next)
 		begun, err = s.beginRewrite(ctx, t, next, work)
 		return "", begun, err
+	}
+	if !next.Building() && !next.Verifying() { // or recovery would still undo it
+		ctx = applied.Mark(ctx)
 	}
 	if err = s.alter(ctx, t, next); err == nil {
 		s.warnOfExcludedRows(ctx, c, t, next)

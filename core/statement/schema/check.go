@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -158,7 +159,7 @@ func (s *steps) acceptChecks(ctx context.Context, t *ddl.Table) (string, error) 
 			t.FullName())
 	}
 	return fmt.Sprintf("table %s changed, its schema version is %d; all rows satisfy its CHECK "+
-		"constraints", t.FullName(), t.Version+1), s.settleChecks(ctx, stored, true)
+		"constraints", t.FullName(), t.Version+1), s.settleChecks(applied.Mark(ctx), stored, true)
 }
 
 // rejectChecks removes the unverified constraints of t, if it still has any.

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -62,7 +63,7 @@ func (s *steps) dropTables(ctx context.Context, c *statement.Call, n *ast.DropTa
 	if err := s.guardOtherOwners(ctx, c, tables...); err != nil {
 		return "", err
 	}
-	if err := s.hide(ctx, tables); err != nil {
+	if err := s.hide(applied.Mark(ctx), tables); err != nil {
 		return "", err
 	}
 	for _, t := range tables {

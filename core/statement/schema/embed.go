@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -87,7 +88,7 @@ func (s *Schema) DropModel(
 			"redefine it with ALTER TABLE ... MODIFY", name, usesModel(using[0], name).Name,
 			using[0].FullName())
 	}
-	return tables.Write(ctx, catalog.KeptModels.Delete(name, seq))
+	return tables.Write(applied.Mark(ctx), catalog.KeptModels.Delete(name, seq))
 }
 
 // PutModel replaces the model that is stored at seq. The same command empties the columns whose
@@ -123,7 +124,7 @@ func (s *Schema) PutModel(ctx context.Context, tables *system.Tables, c *stateme
 	}
 	put, err := catalog.KeptModels.Put(d.Name, d, seq)
 	if err == nil {
-		err = in.replace(ctx, before, after, put)
+		err = in.replace(applied.Mark(ctx), before, after, put)
 	}
 	if err == nil {
 		err = s.Catalog.Refresh()

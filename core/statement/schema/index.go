@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -138,6 +139,9 @@ func (s *steps) completeIndexes(ctx context.Context, t *ddl.Table) error {
 	done.Indexes = completed(t.Indexes)
 	if _, err := s.fence(ctx, &done, false); err != nil {
 		return err
+	}
+	if !t.Verifying() {
+		ctx = applied.Mark(ctx)
 	}
 	return s.restate(ctx, t, func(t *ddl.Table) { t.Indexes = completed(t.Indexes) })
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -44,7 +45,7 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 		return "", err
 	}
 	normalizeCompatibility(c, doc.Options)
-	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, 0)
+	err = s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
 }
 
@@ -72,7 +73,7 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 	}
 	maps.Copy(doc.Options, n.Set)
 	normalizeCompatibility(c, doc.Options)
-	err = s.Put(ctx, catalog.KeptNamespaces, string(name), doc, seq)
+	err = s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(name), doc, seq)
 	return fmt.Sprintf("namespace %s changed", name), err
 }
 
@@ -124,7 +125,8 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 			return "", err
 		}
 	}
-	err = s.Write(ctx, append(followers, catalog.KeptNamespaces.Delete(string(n.Name), seq))...)
+	err = s.Write(applied.Mark(ctx),
+		append(followers, catalog.KeptNamespaces.Delete(string(n.Name), seq))...)
 	if err == nil && len(doc.Views) > 0 {
 		err = s.publishViews()
 	}

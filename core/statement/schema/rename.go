@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -48,7 +49,7 @@ func (s *steps) renameTables(ctx context.Context, c *statement.Call, n *ast.Rena
 		}
 		renamed = append(renamed, fmt.Sprintf("%s renamed to %s", t.FullName(), after[i].FullName()))
 	}
-	if err := s.replace(ctx, before, after); err != nil {
+	if err := s.replace(applied.Mark(ctx), before, after); err != nil {
 		return "", err
 	}
 	if err := s.Catalog.Refresh(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -132,7 +133,7 @@ func (s *Schema) startRewriteJob(ctx context.Context, c *statement.Call, t *ddl.
 		params[paramShowRows] = "true"
 	}
 	_, err = s.change(ctx, func(ctx context.Context, in *steps) (_ string, err error) {
-		started, err = s.Jobs.StartIn(ctx, job.Kept{Tables: in.Tables}, job.Request{
+		started, err = s.Jobs.StartIn(applied.Mark(ctx), job.Kept{Tables: in.Tables}, job.Request{
 			Kind: job.Rewrite, Namespace: t.Namespace, Table: t.Name, TableID: t.ID,
 			Params: params, Owner: c.ID.Caller,
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -229,7 +230,7 @@ func (r *rewriteRun) publish(ctx context.Context, in *steps, t *ddl.Table) (err 
 		}
 		next.Since = last
 	}
-	return in.alter(ctx, t, next)
+	return in.alter(applied.Mark(ctx), t, next)
 }
 
 // fencePaused makes the shards refuse writes to a table that was just stored as paused.

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlsummary"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -59,7 +60,8 @@ func (s *steps) changeRules(ctx context.Context, c *statement.Call, n *ast.Chang
 	if next == t {
 		return fmt.Sprintf("the rules of table %s are unchanged", t.FullName()), nil
 	}
-	return fmt.Sprintf("the rules of table %s were changed", t.FullName()), s.alter(ctx, t, next)
+	return fmt.Sprintf("the rules of table %s were changed", t.FullName()),
+		s.alter(applied.Mark(ctx), t, next)
 }
 
 func (s *Schema) compilePolicy(

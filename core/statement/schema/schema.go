@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -113,10 +114,6 @@ func inTurn[N dialect.Node](s *Schema,
 ) func(context.Context, *statement.Call) (string, error) {
 	return func(ctx context.Context, c *statement.Call) (string, error) {
 		return s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
-			// Since core/exec looked another node may have led, and answered a copy of the request.
-			if message, found, err := c.Answered(); found || err != nil {
-				return message, err
-			}
 			return statement.Change(func(
 				ctx context.Context, c *statement.Call, n N,
 			) (string, error) {
@@ -154,6 +151,11 @@ func (s *Schema) change(ctx context.Context,
 	log, err := s.inTerm(ctx)
 	if err != nil {
 		return "", err
+	}
+	if r := applied.RequestOf(ctx); r != nil && !r.Marked.Load() {
+		if err := r.Check(); err != nil { // another leader may have run a copy meanwhile
+			return "", err
+		}
 	}
 	message, err := f(ctx, &steps{s, s.Tables.Over(log)})
 	switch {
@@ -243,7 +245,7 @@ func (s *Schema) Recover(ctx context.Context) error {
 	for _, t := range s.Catalog.Snapshot().All() {
 		if s.rewriting(t) { // its job may have to wait for a turn, but writes must not
 			if err := in.resumeWrites(ctx, t); err != nil {
-				return fault.Wrap(fault.Internal, err, "resume the writes to table %s", t.FullName())
+				return fault.Wrap(fault.CodeOf(err), err, "resume the writes to table %s", t.FullName())
 			}
 		}
 		if s.notBuilding(t) != nil { // by this node, which goes on
@@ -258,7 +260,7 @@ func (s *Schema) Recover(ctx context.Context) error {
 			err = in.finishDrop(ctx, t)
 		}
 		if err != nil {
-			return fault.Wrap(fault.Internal, err, "clean up the unfinished table %s", t.FullName())
+			return fault.Wrap(fault.CodeOf(err), err, "clean up the unfinished table %s", t.FullName())
 		}
 	}
 	return s.Catalog.Refresh()

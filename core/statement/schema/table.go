@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -137,7 +138,7 @@ func (s *steps) clearUnfinished(ctx context.Context, key string) error {
 		return fault.New(fault.InUse, "table %s is being restored, or filled by another CREATE TABLE; "+
 			"see SHOW JOBS and SHOW PROCESSLIST", left.FullName())
 	}
-	return s.finishDrop(ctx, &left)
+	return s.finishDrop(applied.WithRequest(ctx, nil), &left) // not the statement's own change
 }
 
 // create makes a table in three steps, each of which a restart can find and
@@ -161,7 +162,9 @@ func (s *steps) create(ctx context.Context, t *ddl.Table) error {
 	if err := s.fenceParents(ctx, nil, t); err != nil {
 		return errors.Join(err, s.drop(ctx, t))
 	}
-	return s.restate(ctx, t, func(t *ddl.Table) { t.State, t.Since = ddl.Ready, since })
+	return s.restate(applied.Mark(ctx), t, func(t *ddl.Table) {
+		t.State, t.Since = ddl.Ready, since
+	})
 }
 
 // restate stores what change makes of a table's stored definition.
@@ -207,7 +210,7 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 	if err := s.guardOtherOwners(ctx, c, t); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("table %s dropped", t.FullName()), s.drop(ctx, t)
+	return fmt.Sprintf("table %s dropped", t.FullName()), s.drop(applied.Mark(ctx), t)
 }
 
 // mayDrop refuses a table that can't be dropped, or that is not of the kind, unless that is "".

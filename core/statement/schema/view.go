@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -88,7 +89,7 @@ func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.Create
 	if err := doc.SetView(v); err != nil {
 		return "", err
 	}
-	if err := s.Put(ctx, catalog.KeptNamespaces, string(ns), doc, seq); err != nil {
+	if err := s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(ns), doc, seq); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("view %s %s", v.FullName(), verb), s.publishViews()
@@ -155,7 +156,7 @@ func (s *steps) dropView(ctx context.Context, c *statement.Call, n *ast.DropView
 		}
 		writes = append(writes, w)
 	}
-	if err := s.Write(ctx, writes...); err != nil {
+	if err := s.Write(applied.Mark(ctx), writes...); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("view %s dropped", strings.Join(names, ", ")), s.publishViews()

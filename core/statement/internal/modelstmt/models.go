@@ -53,10 +53,6 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 	string, error,
 ) {
 	return p.Schema.Exclusively(ctx, func(ctx context.Context, t *system.Tables) (string, error) {
-		// Another node may have led meanwhile, and answered a copy of the request.
-		if message, found, err := c.Answered(); found || err != nil {
-			return message, err
-		}
 		var d model.Definition
 		seq, err := t.Get(catalog.KeptModels, name, &d)
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -65,10 +66,6 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, ref ast.Procedure
 	f func(context.Context, *system.Tables, *stored) (string, error),
 ) (string, error) {
 	return p.Schema.Exclusively(ctx, func(ctx context.Context, t *system.Tables) (string, error) {
-		// Another node may have led meanwhile, and answered a copy of the request.
-		if message, found, err := c.Answered(); found || err != nil {
-			return message, err
-		}
 		d, err := p.read(c, ref)
 		if err != nil {
 			return "", err
@@ -127,7 +124,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateProc
 			return "", err
 		}
 		return fmt.Sprintf("procedure %s %s", d.FullName(), verb),
-			t.Put(ctx, catalog.KeptProcedures, d.FullName(), d.Definition, d.seq)
+			t.Put(applied.Mark(ctx), catalog.KeptProcedures, d.FullName(), d.Definition, d.seq)
 	})
 }
 
@@ -146,7 +143,7 @@ func (p *Parts) drop(ctx context.Context, c *statement.Call, n *ast.DropProcedur
 			return "", err
 		}
 		return fmt.Sprintf("procedure %s dropped", d.FullName()),
-			t.Write(ctx, catalog.KeptProcedures.Delete(d.FullName(), d.seq))
+			t.Write(applied.Mark(ctx), catalog.KeptProcedures.Delete(d.FullName(), d.seq))
 	})
 }
 
@@ -168,7 +165,7 @@ func (p *Parts) grant(ctx context.Context, c *statement.Call, n *ast.ExecuteGran
 			return "", err
 		}
 		return fmt.Sprintf("EXECUTE on procedure %s %s", d.FullName(), verb),
-			t.Put(ctx, catalog.KeptProcedures, d.FullName(), d.Definition, d.seq)
+			t.Put(applied.Mark(ctx), catalog.KeptProcedures, d.FullName(), d.Definition, d.seq)
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -46,10 +47,6 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string,
 	f func(context.Context, *system.Tables, *webhook.Definition) (string, error),
 ) (string, error) {
 	return p.Schema.Exclusively(ctx, func(ctx context.Context, t *system.Tables) (string, error) {
-		// Another node may have led meanwhile, and answered a copy of the request.
-		if message, found, err := c.Answered(); found || err != nil {
-			return message, err
-		}
 		var old webhook.Definition
 		var err error
 		if old.Seq, err = t.Get(catalog.KeptWebhooks, name, &old); err != nil {
@@ -87,7 +84,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateWebh
 		return "", err
 	})
 	if err == nil {
-		err = p.createEventsTable(ctx, c, d)
+		err = p.createEventsTable(applied.WithRequest(ctx, nil), c, d) // not the decisive write
 	}
 	if err != nil {
 		return "", err
@@ -108,7 +105,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateWebh
 			verb = "replaced"
 		}
 		return fmt.Sprintf("webhook %s %s; its address is /v1/hooks/%[1]s", d.Name, verb),
-			t.Put(ctx, catalog.KeptWebhooks, d.Name, d, old.Seq)
+			t.Put(applied.Mark(ctx), catalog.KeptWebhooks, d.Name, d, old.Seq)
 	})
 }
 
@@ -192,6 +189,7 @@ func (p *Parts) drop(ctx context.Context, c *statement.Call, n *ast.DropWebhook)
 				n.Name)
 		}
 		return fmt.Sprintf("webhook %s dropped; its events stay recorded in %s.%s", d.Name,
-			d.Namespace, webhook.EventsTable), t.Write(ctx, catalog.KeptWebhooks.Delete(d.Name, d.Seq))
+				d.Namespace, webhook.EventsTable),
+			t.Write(applied.Mark(ctx), catalog.KeptWebhooks.Delete(d.Name, d.Seq))
 	})
 }
