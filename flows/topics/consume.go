@@ -302,9 +302,9 @@ func (p *partition) fill(g *group, name string, given []item) (list []topics.Mes
 }
 
 // ack notes that messages have been worked off.
-func (p *partition) ack(ctx context.Context, a *acking) error {
+func (p *partition) ack(ctx context.Context, a *acking, r *record) error {
 	acked := 0
-	err := p.with(ctx, a.Group, func(g *group, exists bool) (bool, []writeset.Write, error) {
+	err := p.withOnce(ctx, a.Group, r, func(g *group, exists bool) (bool, []writeset.Write, error) {
 		done, ok := g.ack(a.Offset)
 		if !exists || !ok {
 			return false, nil, notDelivered(a.Group, a.Offset)

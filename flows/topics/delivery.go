@@ -2,10 +2,12 @@ package topics
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -84,6 +86,9 @@ func (s *Service) askPartition(ctx context.Context, t *Topic, partition int, r *
 	response, error,
 ) {
 	r.Topic, r.Partition = t.ID, partition
+	if of := applied.RequestOf(ctx); of != nil { // partitions may share a shard
+		r.ID = &requestID{[]byte(of.PartID("p" + strconv.Itoa(partition))), of.Hash}
+	}
 	return s.ask(ctx, topics.ShardOf(t.ID, partition, s.DB.Shards()), r)
 }
 
@@ -110,8 +115,8 @@ func (d *deferral) find(g *group) (*item, error) {
 		"acknowledged, skipped or became a dead letter, so stop processing it", d.Group, d.Offset)
 }
 
-func (p *partition) extend(ctx context.Context, d *deferral) error {
-	return p.with(ctx, d.Group, func(g *group, _ bool) (bool, []writeset.Write, error) {
+func (p *partition) extend(ctx context.Context, d *deferral, r *record) error {
+	return p.withOnce(ctx, d.Group, r, func(g *group, _ bool) (bool, []writeset.Write, error) {
 		it, err := d.find(g)
 		if err != nil {
 			return false, nil, err

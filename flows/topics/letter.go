@@ -2,7 +2,9 @@ package topics
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -57,27 +59,40 @@ func (p *partition) bury(group string, dead []item, shorten bool) (
 const mostRetried = 1000
 
 // retry delivers dead letters of a group again, in as many commands as their size takes.
-func (p *partition) retry(ctx context.Context, r *retried) (count int, err error) {
+func (p *partition) retry(ctx context.Context, r *retried, id *requestID) (count int, err error) {
 	from, to := p.prefix(), behind(p.prefix())
 	if r.Offset >= 0 {
 		from, to = p.at(r.Offset), p.at(r.Offset+1)
 	}
 	for from != "" && count < mostRetried {
-		var writes []writeset.Write
-		var next string
-		err = p.with(ctx, r.Group, func(g *group, _ bool) (_ bool, _ []writeset.Write, err error) {
+		var step struct {
+			Count int    `json:"count"`
+			Next  string `json:"next"`
+		}
+		once := id.newRecord()
+		if once != nil { // each command has its own record
+			once.ID += "/" + strconv.Itoa(count)
+		}
+		err = p.withOnce(ctx, r.Group, once, func(g *group, _ bool) (bool, []writeset.Write, error) {
 			if count == 0 && len(g.items) > mostOpen {
 				return false, nil, fault.New(fault.QuotaExceeded,
 					"group %s has more than %d unacknowledged messages; let its consumers catch "+
 						"up first", r.Group, mostOpen)
 			}
-			writes, next, err = p.revive(g, r.Group, from, to, mostRetried-count)
+			writes, next, err := p.revive(g, r.Group, from, to, mostRetried-count)
+			step.Count, step.Next = len(writes), next
+			if err == nil && once != nil {
+				once.Result, err = json.Marshal(step)
+			}
 			return len(writes) > 0, writes, err
 		})
+		if err == nil && once != nil && once.repeat {
+			err = json.Unmarshal(once.Result, &step)
+		}
 		if err != nil {
 			return count, err
 		}
-		from, count = next, count+len(writes)
+		from, count = step.Next, count+step.Count
 		p.tell()
 	}
 	return count, nil

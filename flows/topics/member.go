@@ -70,6 +70,14 @@ func (p *partition) withOnce(ctx context.Context, name string, r *record,
 				return nil
 			}
 			m.seq = out.Seq
+		} else if r != nil { // a repeat might find something to change
+			out, err := p.On(p.shard).Commit(ctx, r.request())
+			if err != nil {
+				return err
+			}
+			if out.Repeat {
+				r.repeat, r.Result = true, out.Result
+			}
 		}
 		m.group = g
 		return nil

@@ -77,8 +77,8 @@ func (s *Service) askAllPartitions(ctx context.Context, t *Topic, r request) (
 	return count, nil
 }
 
-func (p *partition) reset(ctx context.Context, r *groupReset) error {
-	err := p.with(ctx, r.Group, func(g *group, _ bool) (bool, []writeset.Write, error) {
+func (p *partition) reset(ctx context.Context, r *groupReset, once *record) error {
+	err := p.withOnce(ctx, r.Group, once, func(g *group, _ bool) (bool, []writeset.Write, error) {
 		end, err := p.end()
 		if err == nil {
 			err = within(r.To, end)
@@ -108,12 +108,19 @@ func (g *group) reset(next int64) {
 
 // dropGroup deletes a group's dead letters and then its position, so that a statement that fails in
 // between can be repeated. It returns 1 if the group existed.
-func (p *partition) dropGroup(ctx context.Context, name string) (dropped int, err error) {
+func (p *partition) dropGroup(ctx context.Context, name string, r *record) (
+	dropped int, err error,
+) {
 	m, unlock, err := p.lock(ctx, name)
 	if err != nil {
 		return 0, err
 	}
 	defer unlock()
+	if found, err := p.recall(r); err != nil {
+		return 0, err
+	} else if found {
+		return r.result()
+	}
 	m.group, m.seq = nil, 0
 	for from := p.prefix(); from != "" && err == nil; {
 		err = system.Retry(ctx, func() error {
@@ -134,7 +141,10 @@ func (p *partition) dropGroup(ctx context.Context, name string) (dropped int, er
 					writes = append(writes, catalog.KeptTopicGroups.Delete(p.prefix()+name, seq))
 				}
 			}
-			if len(writes) > 0 {
+			if next == "" && r != nil {
+				r.setResult(dropped)
+				_, err = p.On(p.shard).Commit(ctx, r.request(), writes...)
+			} else if len(writes) > 0 {
 				err = p.On(p.shard).Write(ctx, writes...)
 			}
 			if err == nil {

@@ -223,6 +223,9 @@ type request struct {
 	DropGroup string      `json:"drop_group,omitempty"`
 	End       bool        `json:"end,omitempty"`
 	List      string      `json:"list,omitempty"`
+
+	// ID makes an Ack, Retry, Extend, Reset or DropGroup safe to repeat. It may be nil.
+	ID *requestID `json:"id,omitempty"`
 }
 
 // response answers a request.
@@ -298,19 +301,19 @@ func (s *Service) answer(ctx context.Context, on ident.ShardID, r *request) (
 	case r.Take != nil:
 		a.Batch, err = p.take(ctx, r.Take)
 	case r.Ack != nil:
-		err = p.ack(ctx, r.Ack)
+		err = p.ack(ctx, r.Ack, r.ID.newRecord())
 	case r.Retry != nil:
-		a.Count, err = p.retry(ctx, r.Retry)
+		a.Count, err = p.retry(ctx, r.Retry, r.ID)
 	case r.Extend != nil:
-		err = p.extend(ctx, r.Extend)
+		err = p.extend(ctx, r.Extend, r.ID.newRecord())
 	case r.Nack != nil:
 		a.Count, err = p.nack(ctx, r.Nack)
 	case r.Reset != nil:
-		err = p.reset(ctx, r.Reset)
+		err = p.reset(ctx, r.Reset, r.ID.newRecord())
 	case r.Start != nil:
 		err = p.startGroup(ctx, r.Start)
 	case r.DropGroup != "":
-		a.Count, err = p.dropGroup(ctx, r.DropGroup)
+		a.Count, err = p.dropGroup(ctx, r.DropGroup, r.ID.newRecord())
 	case r.End:
 		a.Next, err = p.end()
 	}
@@ -348,8 +351,8 @@ func (s *Service) Ack(ctx context.Context, n *ast.Ack) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.ask(ctx, topics.ShardOf(t.ID, n.Partition, s.DB.Shards()), &request{
-		Topic: t.ID, Partition: n.Partition, Ack: &acking{Group: n.Group, Offset: n.Offset},
+	_, err = s.askPartition(ctx, t, n.Partition, &request{
+		Ack: &acking{Group: n.Group, Offset: n.Offset},
 	})
 	return err
 }
@@ -364,8 +367,8 @@ func (s *Service) Retry(ctx context.Context, n *ast.RetryTopic) (count int, err 
 		if n.Partition >= 0 && p != n.Partition {
 			continue
 		}
-		a, err := s.ask(ctx, topics.ShardOf(t.ID, p, s.DB.Shards()), &request{
-			Topic: t.ID, Partition: p, Retry: &retried{Group: n.Group, Offset: n.Offset},
+		a, err := s.askPartition(ctx, t, p, &request{
+			Retry: &retried{Group: n.Group, Offset: n.Offset},
 		})
 		if err != nil {
 			return count, err

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -114,16 +115,32 @@ func CheckedStatements(of func() Topics, accounts *auth.Service) statement.Table
 		dialect.DropTopic:   {Change: t.change, Who: access.Makers},
 		dialect.Consume: {Run: statement.Run(t.consume), Who: access.Makers, Place: statement.Anywhere,
 			Timeout: statement.Of(func(n *ast.Consume) time.Duration { return n.Wait + answerTime })},
-		dialect.Ack: {Run: statement.Run(t.ack), Who: access.Makers, Place: statement.Anywhere},
-		dialect.RetryTopic: {Run: statement.Run(t.retry), Who: access.Makers,
+		dialect.Ack: {Run: repeatable(t.ack), Who: access.Makers, Place: statement.Anywhere},
+		dialect.RetryTopic: {Run: repeatable(t.retry), Who: access.Makers,
 			Place: statement.Anywhere},
-		dialect.Extend:     {Run: statement.Run(t.extend), Who: access.Makers, Place: statement.Anywhere},
+		dialect.Extend:     {Run: repeatable(t.extend), Who: access.Makers, Place: statement.Anywhere},
 		dialect.Nack:       {Run: statement.Run(t.nack), Who: access.Makers, Place: statement.Anywhere},
 		dialect.ShowTopics: {Run: statement.RowsOf(system.Topics), Who: access.Makers},
 
 		dialect.ResetConsumerGroup: {Change: t.change, Who: access.Makers},
 		dialect.DropConsumerGroup:  {Change: t.change, Who: access.Makers},
 	}
+}
+
+// repeatable is statement.Run, and passes the request id on in the context.
+func repeatable[N dialect.Node](
+	run func(context.Context, *statement.Call, N) (*statement.Answer, error),
+) func(context.Context, *statement.Call) (*statement.Answer, error) {
+	return statement.Run(func(ctx context.Context, c *statement.Call, n N) (*statement.Answer, error) {
+		request, err := c.Request()
+		if err != nil {
+			return nil, err
+		}
+		if request != nil {
+			ctx = applied.WithRequest(ctx, &applied.Request{ID: request.ID, Hash: request.Hash})
+		}
+		return run(ctx, c, n)
+	})
 }
 
 type topics struct {
