@@ -222,12 +222,42 @@ func (in *inserter) conflicts(pk []byte) (rows []*storedRow, err error) {
 			break
 		}
 		if c.Index == nil || c.Index.ID == e.Index {
+			known := len(rows)
 			if pk, err = in.holder(e); err == nil {
 				err = add(pk)
+			}
+			if err == nil && len(rows) > known {
+				err = in.checkSamePrefixes(in.def.IndexByID(e.Index), pk)
 			}
 		}
 	}
 	return rows, err
+}
+
+// checkSamePrefixes refuses to resolve a conflict that exists only because an index counts a letter
+// such as ß as two. The statement would drop one of two rows that are not duplicates.
+func (in *inserter) checkSamePrefixes(x *ddl.Index, pk []byte) error {
+	for i, part := range x.Parts {
+		c := in.def.Positions(x)[i]
+		column := &in.def.Columns[c]
+		if part.Prefix == 0 || !column.Type.Folded() {
+			continue
+		}
+		old, err := in.current(pk, true)
+		if old == nil || err != nil {
+			return err
+		}
+		key := func(text []rune) string {
+			return string(ddl.IndexPart{}.AppendKey(nil, &column.Type, value.NewText(string(text))))
+		}
+		a, b := []rune(in.vals[c].Str()), []rune(old.vals[c].Str())
+		if key(a) != key(b) && key(a[:min(len(a), part.Prefix)]) != key(b[:min(len(b), part.Prefix)]) {
+			return fault.New(fault.DuplicateKey, "index %s can't tell this value of column %s from a "+
+				"different one, because its prefix counts some characters as several; use a longer "+
+				"prefix, or UNIQUE ((LEFT(%[2]s, %d)))", x.Name, column.Name, part.Prefix)
+		}
+	}
+	return nil
 }
 
 // replace writes the new row in place of those that it conflicts with.
