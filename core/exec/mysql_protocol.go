@@ -34,9 +34,16 @@ func (r *run) dispatchHosted(ctx context.Context, emit Sink) error {
 func (r *run) lockQuery(ctx context.Context, s *reading.State, rows result.Rows) (
 	result.Rows, error,
 ) {
-	var err error
+	warning, err := r.locks.CheckSnapshot(s)
+	if warning != "" {
+		warnings := []string{warning}
+		if r.warnings != nil {
+			warnings = append(warnings, *r.warnings...)
+		}
+		r.warnings = &warnings
+	}
 	traits := r.locks.Traits()
-	if traits.UsesNamedLocks {
+	if err == nil && traits.UsesNamedLocks {
 		err = r.authorizeNamedLocks()
 	}
 	if err == nil && traits.LocksRows {

@@ -78,6 +78,7 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 	result.OwnerSource, error,
 ) {
 	x, st := j.run.x, j.statement(env, t)
+	j.run.locks.NoteOtherOwners()
 	if err := j.recordMemberships(env, set); err != nil {
 		return nil, err
 	}
@@ -154,6 +155,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	if needs, err := st.Rights.NeedsReaders(user); err != nil || !needs || x.gather == nil {
 		return nil, false, err
 	}
+	j.run.locks.NoteOtherOwners()
 	// A live query runs where its rows are, so Env.Reads has to send it there.
 	shard := t.ShardIn(env.Layout(), user)
 	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)

@@ -3,6 +3,7 @@ package transaction
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/locktable"
@@ -12,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -23,6 +25,8 @@ type sessionLocks struct {
 	named  map[locktable.Key]int // how often each named lock was acquired
 	// renewTransaction is set after a renewable transaction timed out, until it begins again.
 	renewTransaction bool
+	expired          *expiredSnapshot // of that transaction
+	lastUsed         time.Time        // when the last statement ended
 	// temporary is nil until a statement may use temporary tables. The account that has logged in
 	// pays for them, whomever it acts for.
 	temporary *temporary.Tables
@@ -31,8 +35,10 @@ type sessionLocks struct {
 // lockingTransaction is the part of a transaction that exists only in MySQL mode.
 type lockingTransaction struct {
 	holder    *locktable.Holder
-	snapshot  *reading.Frozen // nil until a query needs it
+	snapshot  *reading.Frozen   // nil until a query needs it
+	catalog   *catalog.Snapshot // from before the snapshot
 	renewable bool
+	expired   *expiredSnapshot // nil unless it was renewed
 
 	claims     []*rangeClaim
 	claimBytes int64
@@ -46,8 +52,7 @@ func (tx *lockingTransaction) end(m *Manager) {
 	tx.holder.EndTransaction()
 }
 
-// isRenewable reports whether the transaction may start over without an error. Drivers that turn
-// autocommit off leave one open after every query, however long the connection is idle.
+// isRenewable reports whether the transaction may start over at its timeout; see renewal.go.
 func (tx *Transaction) isRenewable() bool {
 	if tx.locking == nil || !tx.locking.renewable {
 		return false
@@ -81,12 +86,16 @@ func (s *State) RunHosted(ctx context.Context, h Hosted, attempt func(*Locks) er
 	if h.Options.Transaction && s.Tx == nil {
 		tx := s.Begin(h.ID, s.Manager.presentState())
 		tx.locking = &lockingTransaction{holder: holder, renewable: h.Options.Renewable}
-		s.locks.renewTransaction = false
+		tx.locking.expired = s.locks.expired
+		s.locks.renewTransaction, s.locks.expired = false, nil
 	}
 	if s.Tx == nil {
 		defer holder.EndTransaction()
+	} else {
+		s.notePause()
 	}
 	err := s.runWithLocks(ctx, h, attempt)
+	s.locks.lastUsed = time.Now()
 	if fault.Is(err, fault.TransactionConflict) { // which MySQL clients take for a rollback
 		s.End(nil)
 	}
@@ -159,6 +168,7 @@ func (l *Locks) prepareTransaction(ctx context.Context) (err error) {
 	// A read-only caller takes no locks, so it gets a snapshot instead of those of SERIALIZABLE.
 	case h.Options.Snapshot, h.ID.ReadOnly && h.Options.TableLock != 0 && kind == dialect.Select:
 		if tx.locking.snapshot == nil {
+			tx.locking.catalog = m.Reader.Catalog.Snapshot()
 			tx.locking.snapshot, err = m.Reader.FreezeFor(ctx, h.ID, "")
 		}
 		l.snapshot = tx.locking.snapshot

@@ -78,6 +78,7 @@ type Locks struct {
 	reads  []lockedRow // that COMMIT must check
 	fresh  []lockedRow // that this attempt has newly locked
 
+	readsOthers   bool // see NoteOtherOwners
 	removesParent bool // a key in fresh is given up by its parent
 
 	autocommit bool // no transaction was open when the attempt began
@@ -148,10 +149,10 @@ func (l *Locks) Adjust(env *result.Env, rights *access.Rights) {
 	if (l.traits.LocksRows || kind.Info().Class == dialect.Write) && !l.traits.SkipLocked {
 		env.AwaitKey = l.awaitKey
 	}
-	if l.hosted.Options.TableLock != 0 {
+	if locks := l.hosted.Options.TableLock != 0; locks || l.expired() != nil {
 		audit := rights.Seen
 		rights.Seen = func(t *ddl.Table, owner ident.UserID) {
-			if l.use(t, owner).opened = true; audit != nil {
+			if l.use(t, owner).opened = locks; audit != nil {
 				audit(t, owner)
 			}
 		}

@@ -148,8 +148,7 @@ func (s *State) expire(tx *Transaction) {
 	switch {
 	case s.Tx != tx:
 	case tx.isRenewable() && !s.Temporary().HasUncommitted():
-		s.End(nil)
-		s.locks.renewTransaction = true
+		s.renew()
 	default:
 		s.End(fault.New(fault.StatementTimeout, "the transaction was open for more than %s "+
 			"(limits.transaction_timeout) and was rolled back; begin it again", s.Manager.Limits.Timeout))
