@@ -84,7 +84,7 @@ func (s *server) serveMySQL(opts Options) (err error) {
 			"limit", c.MySQL.Connections, "taken", connections)
 	}
 	if !c.MySQL.Exact {
-		s.log.Info("MySQL clients get the behaviour of release 0.3; for MySQL's own, set " +
+		s.log.Info("MySQL clients get KalamDB's quoting and comparisons; for MySQL's own, set " +
 			"mysql.exact = true (see docs/clients/mysql.md)")
 	}
 	s.mysql, err = mysql.Serve(s.requests, s.mysqlPort, mysql.Options{

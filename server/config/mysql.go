@@ -21,8 +21,9 @@ var mysqlSettings = []Setting{
 			"127.0.0.1. With --dev, a busy port is only a warning.",
 		field: func(c *Config) any { return &c.MySQL.Enabled }},
 	{Section: "mysql", Key: "exact", Default: "false",
-		Doc: "Whether to behave like MySQL where release 0.3 differs visibly; see " +
-			"docs/clients/mysql.md. Set it for a new database, and on all nodes of a cluster.",
+		Doc: "Whether to behave like MySQL in double quotes, the precision of times, comparisons " +
+			"of text and locking reads; see docs/clients/mysql.md. Set it for a new database, " +
+			"and on all nodes of a cluster.",
 		field: func(c *Config) any { return &c.MySQL.Exact }},
 	{Section: "mysql", Key: "host",
 		Doc:   "Address to listen on for MySQL clients. If it is empty, server.host is used.",
