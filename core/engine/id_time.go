@@ -14,7 +14,7 @@ const idStepPause = 4 * time.Millisecond
 
 // idTime returns the source of the time for generated ids, which start after floor.
 //
-// After a crash, or a write of a node with a faster clock, seqs are ahead of the wall clock and
+// After a write of a node with a faster clock, seqs are ahead of the wall clock and
 // their time stands still. Ids from that time would sort by node, so a reply could come before its
 // question. An id therefore takes the millisecond after the last seq, and the node first steps its
 // clock by one. The seq of the write carries the step to the other nodes.

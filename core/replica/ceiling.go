@@ -11,9 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// ceilingAhead is how far ahead of use the ceiling is persisted. After a crash
-// the clock starts that far in the future at most.
-const ceilingAhead = 3 * time.Second
+// ceilingAhead is how far ahead of use the ceiling is persisted. A start after a crash waits up to
+// that long, and a write after a longer pause costs a second sync.
+const ceilingAhead = time.Second
 
 // Keys of the node's partition. See docs/format/shard.md.
 const (
@@ -29,6 +29,18 @@ func TellAhead(ck *clock.Clock, logger *slog.Logger) {
 			"when they were written. Until it catches up, new rows get timestamps in the future, "+
 			"and expiry uses those timestamps", "behind", ahead.Round(time.Second))
 	})
+}
+
+// awaitCeiling waits until the clock has reached the ceiling that a crash has left, because all
+// earlier writes would get the ceiling's time. It gives up if the wall clock stops or goes back,
+// and takes at most five seconds, since ck.Time skips a longer lead.
+func awaitCeiling(ck *clock.Clock, ceiling clock.Seq) {
+	const step = 20 * time.Millisecond
+	var before time.Time
+	for now := ck.Time(); now.Before(ceiling.Time()) && now.After(before); now = ck.Time() {
+		before = now
+		time.Sleep(step)
+	}
 }
 
 func readCeiling(db *store.DB, p store.Partition) (ceiling clock.Seq, clean bool, err error) {

@@ -188,6 +188,9 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 		return nil, err
 	}
 	TellAhead(ck, opts.Logger)
+	if ceiling > 0 && !clean {
+		awaitCeiling(ck, ceiling)
+	}
 	l.most = max(ck.Now(), m.Last())
 	if err := l.raiseCeiling(&b, l.most); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -46,6 +47,7 @@ type bench struct {
 	clock *clock.Clock
 
 	machine *apply.Machine
+	ticks   bool // the wall clock is time.Now instead of now
 
 	mu        sync.Mutex
 	published []live.Change
@@ -82,7 +84,12 @@ func (b *bench) open(o replica.Options) {
 	check(b.t, err)
 	m, err := apply.Open(b.db)
 	check(b.t, err)
-	b.clock, err = replica.NewClock(b.db, func() time.Time { return b.now })
+	b.clock, err = replica.NewClock(b.db, func() time.Time {
+		if b.ticks {
+			return time.Now()
+		}
+		return b.now
+	})
 	check(b.t, err)
 	b.machine = m
 	publish := o.Publish
@@ -255,6 +262,22 @@ func TestLocal_FailedCommit(t *testing.T) {
 		t.Fatal("a write that failed is there")
 	}
 	check(t, b.propose(one(write(row.Insert, "a", "2", "y", 0))).Err)
+}
+
+func TestLocal_clockIsRightAfterCrashes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		<-time.After(time.Until(clock.Seq(0).Time())) // simulated time starts before the first seq
+		b := newBench(t)
+		b.ticks = true
+		for range 3 {
+			crashed := time.Now()
+			b.open(replica.Options{}) // without Close
+			ahead := time.Until(b.propose(one()).Seq.Time())
+			if waited := time.Since(crashed); ahead > 0 || waited > time.Second {
+				t.Errorf("the start took %v, and the clock is %v ahead", waited, ahead)
+			}
+		}
+	})
 }
 
 func TestLocal_Restart(t *testing.T) {

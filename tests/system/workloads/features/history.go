@@ -191,7 +191,7 @@ func (h *historyTest) checkRandomPast(a *actor) {
 }
 
 // markPast records the rows at a millisecond between the author's last write and the next write.
-// After a crash, a server's commit times are ahead for a few seconds, so this may wait. With the
+// It waits if the server's commit times are ahead of this machine's clock. With the
 // fault clock, nodes disagree, and there may be no such millisecond.
 func (h *historyTest) markPast(author *actor, label string) {
 	if h.root.env.Has(harness.Clock) {

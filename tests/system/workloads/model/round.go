@@ -110,9 +110,8 @@ func (r *round) runOperations(p *harness.Phase) {
 	})
 }
 
-// awaitClock waits until real time has caught up with the servers. After a crash, a server's clock
-// starts a few seconds ahead and stands still, so all writes of that period have the same moment.
-// After two crashes in a row it may be further ahead, and then only runs slowly.
+// awaitClock waits until real time has caught up with the servers. A clock that is a few seconds
+// ahead stands still, so all writes of that period have the same moment.
 func (r *round) awaitClock(ctx context.Context) error {
 	c := r.env.Client("clock", "")
 	return harness.Eventually(ctx, func() error {
