@@ -84,3 +84,19 @@ func TestS3_directDownloadOfAnUploadInPieces_packages(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestS3_damagedFileIsNotRedirected_packages(t *testing.T) {
+	t.Parallel()
+	s := newS3Bench(t, t.TempDir())
+	s.Run(root, "CREATE USER 'alice' PASSWORD 'wonderland' ROLE user STORAGE 's3'")
+	uploadText(t, s.DB, alice, "a", "in a bucket")
+	for _, scrub := range []string{"failed", "completed"} { // the second flip repairs the file
+		flipBit(t, storedObjects(t, s.server.Folder, keyspace.ObjectSuffix)...)
+		wantScrub(t, func(sql string) string { return s.Rows(root, sql) }, scrub)
+		_, r, err := s.DB.Files().Open(t.Context(), alice, files.Ref{Namespace: "app", Path: "a"})
+		noError(t, err)
+		if url, err := r.Direct(object.Headers{}); err != nil || (url == "") != (scrub == "failed") {
+			t.Errorf("after a %s scrub, the download is redirected to %q: %v", scrub, url, err)
+		}
+	}
+}

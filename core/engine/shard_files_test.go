@@ -117,6 +117,9 @@ func TestEngine_Scrub(t *testing.T) {
 	b.Want(saved, "one", "SELECT v FROM app.t")
 	wantDownload(t, b.DB, saved, "a", "of u1")
 	b.Want(root, "2", lost)
+	b.Close()
+	b.Open()
+	testkit.Eventually(t, "the restarted server counts the lost files", func() bool { return query(lost) == "2" })
 
 	uploadText(t, b.DB, unsaved, "a", "of u2") // must not be dropped as a duplicate
 	wantDownload(t, b.DB, unsaved, "a", "of u2")

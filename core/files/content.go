@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cold"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -238,6 +239,7 @@ func (r *Reader) readAt(p []byte) (int, error) {
 
 // Direct returns an address at which the storage itself gives the content for some minutes, under
 // these headers; "" where it gives none, or while a content in several objects is not joined.
+// It also returns "" for a content that is known to be damaged, since the storage would serve it.
 func (r *Reader) Direct(h object.Headers) (string, error) {
 	if len(r.c.Parts) == 0 {
 		return "", nil
@@ -249,6 +251,10 @@ func (r *Reader) Direct(h object.Headers) (string, error) {
 	s, ok := bucket.(object.Signer)
 	if !ok {
 		return "", nil
+	}
+	damaged, err := shardfiles.IsDamaged(r.f.DB, r.f.shard(r.owner), r.c.path(0))
+	if damaged || err != nil {
+		return "", err
 	}
 	url, err := s.SignedURL(r.ctx, r.c.path(0), readTime, h)
 	if err != nil || url == "" || len(r.c.Parts) == 1 {

@@ -16,7 +16,7 @@ const (
 	// leavingPatience is how long a file is waited for that only an unresponsive, leaving node may
 	// have. It outlasts a reboot, but lets the replacement of a dead node finish.
 	leavingPatience = 15 * time.Minute
-	// maxDamaged bounds shardState.damaged. Only a scrub finds the others again.
+	// maxDamaged bounds a damagedSet. Only a scrub finds the others again.
 	maxDamaged = 10_000
 	// maxUnreadable is the number of consecutive read errors at which a storage counts as down.
 	maxUnreadable = 20
@@ -38,18 +38,20 @@ type checker struct {
 	req    checkRequest
 	result report
 
-	suspects, damaged map[string]bool // shardState.damaged before and after
-	giveUp, stalled   bool            // about leaving nodes; see leavingPatience
-	unreadable        int             // consecutive read errors
-	expected          int64           // missing files that have not been visited yet
+	suspects, damaged damagedSet // before and after the check
+	giveUp, stalled   bool       // about leaving nodes; see leavingPatience
+	unreadable        int        // consecutive read errors
+	expected          int64      // missing files that have not been visited yet
 	rested            time.Time
 }
 
 func (m *Manager) check(ctx context.Context, req checkRequest) (report, error) {
-	c := &checker{Manager: m, req: req, damaged: make(map[string]bool), rested: time.Now(),
+	c := &checker{Manager: m, req: req, damaged: make(damagedSet), rested: time.Now(),
 		result: report{Node: m.Log.Node(), Shard: req.Shard}}
-	err := m.inTurn(ctx, req.Shard, func(state *shardState) error {
-		c.suspects = state.damaged
+	err := m.inTurn(ctx, req.Shard, func(state *shardState) (err error) {
+		if c.suspects, err = loadDamaged(m.DB, req.Shard); err != nil {
+			return err
+		}
 		c.giveUp = !state.stalledSince.IsZero() && m.Now().Sub(state.stalledSince) > leavingPatience
 		if err := m.CatchUp(ctx, req.Shard); err != nil || req.Scrub {
 			return err
@@ -106,7 +108,6 @@ func (c *checker) checkAll(ctx context.Context) error {
 }
 
 func (c *checker) finish(state *shardState) error {
-	state.damaged = c.damaged
 	switch {
 	case !c.stalled:
 		state.stalledSince = time.Time{}
@@ -114,12 +115,12 @@ func (c *checker) finish(state *shardState) error {
 		state.stalledSince = c.Now()
 	}
 	c.publish(c.result)
-	return nil
+	return c.damaged.save(c.DB, c.req.Shard)
 }
 
 func (c *checker) checkFile(ctx context.Context, f *File) error {
 	perNode, err := c.perNode(f)
-	suspect := c.suspects[f.id()]
+	suspect := c.suspects[hashPath(f.id())]
 	if err != nil || !perNode && !c.req.Shared && !suspect {
 		return err
 	}
@@ -201,9 +202,9 @@ func (c *checker) record(f *File, table string, cause error) error {
 	}
 	c.stalled = c.stalled || onlyLeaving
 	lost := cause == nil || onlyLeaving && c.giveUp
-	_, remembered := c.suspects[f.id()]
+	_, remembered := c.suspects[hashPath(f.id())]
 	if len(c.damaged) < maxDamaged {
-		c.damaged[f.id()] = true
+		c.damaged[hashPath(f.id())] = true
 	} else {
 		remembered = true
 	}

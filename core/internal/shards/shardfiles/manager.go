@@ -67,9 +67,6 @@ type Manager struct {
 type shardState struct {
 	// turn has a token while files are fetched or deleted. Its holder owns the other fields.
 	turn chan struct{}
-	// damaged has the ids of files that could not be repaired. Every check verifies them, because
-	// their size may be right. The map is replaced, never changed.
-	damaged map[string]bool
 	// stalledSince is when checks began to wait for leaving nodes.
 	stalledSince time.Time
 }
@@ -90,7 +87,8 @@ func (m *Manager) Entries() []schedule.Entry {
 	fill := schedule.Entry{Name: "get missing files", Times: schedule.Every(5 * time.Minute),
 		First: schedule.AtOnce, Retry: 15 * time.Second, Run: m.FillAll}
 	if m.Standalone {
-		return []schedule.Entry{{Name: "recheck lost files", Times: fill.Times, Run: m.FillAll}}
+		fill.Name, fill.Retry = "recheck lost files", 0
+		return []schedule.Entry{fill}
 	}
 	return []schedule.Entry{fill,
 		{Name: "send missed files", Times: schedule.Every(5 * time.Second), Run: m.fillMissed},
@@ -126,7 +124,10 @@ func (m *Manager) inTurn(ctx context.Context, s ident.ShardID, f func(*shardStat
 func (m *Manager) FillAll(ctx context.Context) (first error) {
 	for s := range m.dataShards {
 		if m.Standalone && m.Status().OfShard(s).Missing() == 0 {
-			continue
+			if damaged, err := loadDamaged(m.DB, s); len(damaged) == 0 { // nor before a restart
+				first = cmp.Or(first, err)
+				continue
+			}
 		}
 		votes, err := m.votesIn(s)
 		if votes {
