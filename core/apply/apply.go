@@ -308,7 +308,7 @@ func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock
 	*row.Record, Outcome, error,
 ) {
 	t := s.tables[w.Table]
-	if t != nil && (w.Op == command.MarkRead || w.Op == command.Unread) {
+	if (t != nil || w.Table == 0) && (w.Op == command.MarkRead || w.Op == command.Unread) {
 		return nil, Outcome{}, nil // an intent does not lock this table's schema
 	}
 	if t == nil || t.fence.Dropped || w.Schema < t.fence.Min {

@@ -134,7 +134,7 @@ func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
 	for i := range writes {
 		w, rec := &writes[i], present[i]
 		t := s.tables[w.Table]
-		if t.fence.TTL == 0 || !changes(w.Op) && (w.Op != command.Fill || rec == nil) {
+		if !changes(w.Op) && (w.Op != command.Fill || rec == nil) || t.fence.TTL == 0 {
 			continue
 		}
 		if list == nil {

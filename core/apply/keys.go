@@ -45,6 +45,8 @@ func (s *shard) checkKeys(b *store.Batch, v *store.View, c *command.Command) (
 			out, err = s.checkReference(after, w)
 		case command.Count:
 			out, err = s.checkRaise(b, v, w)
+		case command.MarkRead:
+			out = s.checkRemoval(w)
 		case command.Unread:
 			out, err = s.checkUnread(b, v, w)
 		}

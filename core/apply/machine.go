@@ -90,6 +90,8 @@ type shard struct {
 	senders senders
 	// oldestRequest is a seq below which no request is recorded; see forgetExpired.
 	oldestRequest clock.Seq
+	// lastRemoval is a seq after which this shard has marked no removal of an owner.
+	lastRemoval clock.Seq
 
 	// What the open batch has still to say; see Seal.
 	dirty    bool
@@ -125,6 +127,7 @@ const (
 	keyName     = "j" // span of time, table, owner -> nothing
 	keyJournal  = "k" // -> who writes the journal, and where it begins
 	keyReadMark = "m" // hash of a table and an owner -> seq of the last commit that read them
+	keyRemoval  = "o" // hash of an owner -> seq of the last removal of their rows
 	keyAttempt  = "u" // -> attempt of a split, end of its pause
 )
 
@@ -166,7 +169,7 @@ func (s *shard) load(db *store.DB, v *store.View) error {
 	if err != nil {
 		return err
 	}
-	s.last, s.dirty = last, false
+	s.last, s.lastRemoval, s.dirty = last, last, false
 	s.tables = make(map[ident.TableID]*tableState)
 	s.touched = make(map[*tableState]struct{})
 	s.tops, s.oldestRequest = newTops(), 0

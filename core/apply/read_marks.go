@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // A shard records when a commit last relied on an owner's rows of a table, so that a slow statement
@@ -16,6 +17,13 @@ import (
 // Tables and owners share 65,536 marks by a hash, so the marks identify nobody and take bounded
 // space. A new shard needs none of its parent's, because a command.Unread is sent to the shard that
 // its statement has read.
+//
+// A mark of table 0 records the removal of a dropped owner's rows, and refuses the writes that were
+// planned before it; see docs/adr/0022-dropped-users.md. These marks have their own keys, which a
+// new shard inherits.
+
+var ownerWasRemoved = Outcome{Err: fault.New(fault.TransactionConflict,
+	"a user or group was removed while the statement ran; nothing was written, so run it again")}
 
 var targetWasRead = Outcome{Err: fault.New(fault.TransactionConflict,
 	"a concurrent write relied on a table that the statement changes; nothing was written, so run "+
@@ -23,7 +31,11 @@ var targetWasRead = Outcome{Err: fault.New(fault.TransactionConflict,
 
 func readMarkKey(w *command.Write) []byte {
 	hash := crc32.ChecksumIEEE(append(binary.BigEndian.AppendUint32(nil, uint32(w.Table)), w.User...))
-	return binary.BigEndian.AppendUint16([]byte(keyReadMark), uint16(hash))
+	prefix := keyReadMark
+	if w.Table == 0 {
+		prefix = keyRemoval
+	}
+	return binary.BigEndian.AppendUint16([]byte(prefix), uint16(hash))
 }
 
 // markReads stages the command.MarkRead writes of a command that takes effect at seq.
@@ -31,6 +43,9 @@ func (s *shard) markReads(b *store.Batch, writes []command.Write, seq clock.Seq)
 	for i := range writes {
 		if w := &writes[i]; w.Op == command.MarkRead {
 			b.Put(s.part, readMarkKey(w), binary.BigEndian.AppendUint64(nil, uint64(seq)))
+			if w.Table == 0 {
+				s.lastRemoval = seq
+			}
 		}
 	}
 }
@@ -38,13 +53,14 @@ func (s *shard) markReads(b *store.Batch, writes []command.Write, seq clock.Seq)
 // checkUnread evaluates a command.Unread. Intents count, because their reads may have been
 // validated already.
 func (s *shard) checkUnread(b *store.Batch, v *store.View, w *command.Write) (Outcome, error) {
-	for _, it := range s.intents {
-		for i := range it.c.Writes {
-			other := &it.c.Writes[i]
-			if other.Op == command.MarkRead && other.Table == w.Table && other.User == w.User {
-				return targetWasRead, nil
-			}
-		}
+	refusal := targetWasRead
+	switch {
+	case w.Table == 0 && w.Expect >= max(s.lastRemoval, s.split.Born):
+		return Outcome{}, nil // saves nearly every insert a read
+	case w.Table == 0:
+		refusal = ownerWasRemoved
+	case s.isPrepared(command.MarkRead, w):
+		return refusal, nil
 	}
 	val, found, err := b.Get(v, s.part, readMarkKey(w))
 	switch {
@@ -53,7 +69,28 @@ func (s *shard) checkUnread(b *store.Batch, v *store.View, w *command.Write) (Ou
 	case len(val) != 8:
 		return Outcome{}, fault.New(fault.Corruption, "a shard's mark of a read is damaged")
 	case clock.Seq(binary.BigEndian.Uint64(val)) > w.Expect:
-		return targetWasRead, nil
+		return refusal, nil
 	}
 	return Outcome{}, nil
+}
+
+// checkRemoval makes the removal of an owner wait for prepared writes, which can't be refused.
+func (s *shard) checkRemoval(mark *command.Write) Outcome {
+	if mark.Table == 0 && s.isPrepared(command.Unread, mark) {
+		return locked
+	}
+	return Outcome{}
+}
+
+// isPrepared reports whether an intent has an operation on the table and owner of w.
+func (s *shard) isPrepared(op row.Op, w *command.Write) bool {
+	for _, it := range s.intents {
+		for i := range it.c.Writes {
+			other := &it.c.Writes[i]
+			if other.Op == op && other.Table == w.Table && other.User == w.User {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -57,3 +57,26 @@ func TestMarkRead_outlivesItsTable(t *testing.T) {
 	x.reopen()
 	x.resolve(tx, true)
 }
+
+func TestUnread_failsAfterTheRemovalOfItsOwner(t *testing.T) {
+	x := newIndexed(t)
+	removal := func() *command.Command { return writes(command.Write{Op: command.MarkRead, User: "u"}) }
+	insert := func(pk string, owner ident.UserID, since clock.Seq) *command.Command {
+		return writes(put(row.Insert, pk, 0), command.Write{Op: command.Unread, User: owner, Expect: since})
+	}
+	before := x.commit(markRead())[0].Seq
+	tx := txAt(before)
+	x.must(x.prepare(tx, insert("a", "u", before)).Err)
+	if !x.commit(removal())[0].Locked {
+		t.Error("the removal does not wait for a prepared write")
+	}
+	x.resolve(tx, true)
+	outs := x.commit(removal(), insert("b", "u", before))
+	x.must(outs[0].Err)
+	x.reopen()
+	if again := x.commit(insert("b", "u", before))[0]; outs[1].Err == nil || again.Err == nil {
+		t.Errorf("in the removal's batch: %v; after a restart: %v", outs[1].Err, again.Err)
+	}
+	x.must(x.commit(insert("c", "v", before))[0].Err)
+	x.must(x.commit(insert("d", "u", outs[0].Seq))[0].Err)
+}

@@ -16,7 +16,8 @@ import (
 
 // inherited lists the prefixes of the keys in a parent's own partition that its child needs.
 // Nothing says which owners a request has written for, so the child gets all records.
-const inherited = keyRequest + keyExpiry + keyClients + keyGap + keyBooks + keyName + keyJournal
+const inherited = keyRequest + keyExpiry + keyClients + keyGap + keyBooks + keyName + keyJournal +
+	keyRemoval
 
 // Inherits reports whether a new shard needs a key of its parent's own partition. moves reports
 // whether the new shard gets an owner.

@@ -50,3 +50,14 @@ func (c *Command) FirstUnchanged() int {
 // OnlyValidates reports whether c has writes, and all of them have the operation Unchanged. Such a
 // command leaves nothing in its shard and gets no seq, so it must have no other parts.
 func (c *Command) OnlyValidates() bool { return len(c.Writes) > 0 && c.Writes[0].Op == Unchanged }
+
+// hasRemovalMarks reports whether c has a MarkRead or Unread of table 0, which stands for the
+// removal of an owner.
+func (c *Command) hasRemovalMarks() bool {
+	for i := range c.Writes {
+		if w := &c.Writes[i]; w.Table == 0 && (w.Op == MarkRead || w.Op == Unread) {
+			return true
+		}
+	}
+	return false
+}

@@ -58,7 +58,8 @@ func MaxVersion() Version { return release05 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
-	if len(c.Packs) > 0 || c.hasLargeReads() || c.Place != nil && c.Place.Table == 0 {
+	if len(c.Packs) > 0 || c.hasLargeReads() || c.hasRemovalMarks() ||
+		c.Place != nil && c.Place.Table == 0 {
 		return release05
 	}
 	if c.FirstUnchanged() < len(c.Writes) || c.hasReadMarks() || c.hasDigestEntries() || c.Gap ||

@@ -299,14 +299,18 @@ func changes(writes []command.Write) (n int) {
 // command turns planned writes into a command for the one shard they are on.
 func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Command, error) {
 	c := &command.Command{Clock: w.Clock.Now(), Writes: system.Planned(writes)}
+	layout, owners := w.DB.Layout(), make(ownerSeqs)
 	for i := range writes {
-		shard := writes[i].Table.ShardIn(w.DB.Layout(), writes[i].User)
+		shard := writes[i].Table.ShardIn(layout, writes[i].User)
 		if i > 0 && shard != c.Shard {
 			return nil, fault.New(fault.CrossShardTransaction,
 				"the statement writes rows in several shards; run it between BEGIN and COMMIT, or "+
 					"write one owner's rows at a time")
 		}
 		c.Shard, c.Writes[i].Origin = shard, storedOrigin(&writes[i])
+		if err := w.noteOwner(owners, st.View, &writes[i]); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.indexWrites(st.View, writes, c.Writes); err != nil {
 		return nil, err
@@ -317,8 +321,9 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 		}
 	}
 	if len(writes) == 0 { // only the request is recorded
-		c.Shard = w.DB.Layout().Of(st.Owner)
+		c.Shard = layout.Of(st.Owner)
 	}
+	requireOwners(owners, layout, c)
 	return c, nil
 }
 

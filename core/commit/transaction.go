@@ -37,7 +37,8 @@ type Transaction struct {
 	// conditions are what has to hold in shards that are written to, and notes that go there.
 	conditions map[ident.ShardID]map[lockKey]command.Write
 	// reads are validated by the commit. A savepoint does not undo them.
-	reads readset.Set
+	reads  readset.Set
+	owners ownerSeqs // likewise
 
 	savepoints int          // not released yet
 	undo       []func()     // restores the locks and conditions, while there are savepoints
@@ -78,7 +79,7 @@ type txOutcome struct {
 
 // Begin returns a transaction that may write so much.
 func Begin(most Size) *Transaction {
-	return &Transaction{most: most, locks: make(map[lockKey]command.Write)}
+	return &Transaction{most: most, locks: make(map[lockKey]command.Write), owners: make(ownerSeqs)}
 }
 
 // Size returns how much the transaction writes by now.
@@ -168,6 +169,11 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 					"%d bytes (limits.transaction_rows, limits.transaction_size); split it into "+
 					"smaller transactions",
 				rows, bytes, tx.most.Rows, tx.most.Bytes)
+		}
+		for one := range planned.Writes.All() {
+			if err := w.noteOwner(tx.owners, st.View, one); err != nil {
+				return Answer{}, err
+			}
 		}
 		w.noteCause(tx, st)
 		tx.labelled = tx.labelled || st.Origin != nil && st.Origin.Label != ""
@@ -417,6 +423,7 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 		c.Writes = append(c.Writes, w.keyWrites(writes, c.Shard)...)
 		cs = append(cs, c)
 	}
+	requireOwners(tx.owners, layout, cs...)
 	slices.SortFunc(cs, func(a, b *command.Command) int { return cmp.Compare(a.Shard, b.Shard) })
 	return cs, nil
 }

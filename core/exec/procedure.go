@@ -202,6 +202,9 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.acted = r.acted[:acted]
+		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
+			return err
+		}
 		own := ident.SystemShard
 		if needsOwn {
 			own = s.View.Layout().Of(st.Owner)

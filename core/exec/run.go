@@ -59,7 +59,8 @@ type run struct {
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
 
-	acted []act // for other users
+	acted []act          // for other users
+	users dispatch.Users // as they were when a write began; nil for other statements
 
 	counts *result.WriteCounts // of the write that was done; nil before
 	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
@@ -266,6 +267,15 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 		return false, fault.New(fault.Unsupported,
 			"%s can't run in a transaction; end the transaction with COMMIT or ROLLBACK first",
 			r.st.Kind)
+	}
+	if class == dialect.Write && r.users == nil {
+		id := r.id
+		if id.Role == ident.RoleSystem && r.st.Kind == dialect.Insert {
+			id.As = id.User() // the server cleans up after dropped users, but imports nothing for them
+		}
+		if r.users, err = dispatch.NoteUsers(r.x.Accounts, id); err != nil {
+			return false, err
+		}
 	}
 	if r.req.Label != "" && class != dialect.Write { // which includes changes of temporary tables
 		return true, r.dispatchLabelled(ctx, emit)
@@ -519,6 +529,9 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.acted = r.acted[:acted]
+		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
+			return err
+		}
 		return plan(s)
 	})
 }

@@ -13,14 +13,14 @@ import (
 // Users remembers the accounts of a caller and of the user that it acts for.
 //
 // The removal of a user waits only for statements that hold a view. A request holds none between
-// its statements, or while it waits for a model. When it goes on, the user may have been erased,
-// and someone else may have the id. It would then write rows that nothing removes, or read those of
-// the new user.
+// its statements or the attempts of a write, or while it waits for a model. When it goes on, the
+// user may have been erased, and someone else may have the id. It would then write rows that
+// nothing removes, or read those of the new user.
 type Users []access.Target
 
 // NoteUsers returns the accounts of an identity as they are now.
 func NoteUsers(accounts Accounts, id session.Identity) (Users, error) {
-	if id.Role == ident.RoleSystem { // the server itself also works for dropped users
+	if id.Role == ident.RoleSystem && id.As == "" { // the server itself also works for dropped users
 		return Users{}, nil
 	}
 	caller, err := accounts.Target(id.Caller)

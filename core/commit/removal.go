@@ -1,0 +1,41 @@
+package commit
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// A write can be delayed until its owner has been dropped and removed, and someone else has the id.
+// So its command has the condition that no removal came after its view; see
+// docs/adr/0022-dropped-users.md.
+
+// ownerSeqs has for each owner the seq of their shard on which their first write was planned.
+type ownerSeqs map[ident.UserID]clock.Seq
+
+// noteOwner adds the owner of a write that was planned on v. A write that expects a stored row
+// needs no condition, because the removal deletes that row.
+func (w *Writer) noteOwner(seqs ownerSeqs, v *store.View, one *writeset.Write) error {
+	if _, noted := seqs[one.User]; noted || !one.Table.PerUser() || one.Expect != 0 ||
+		upgrade.Release(w.Machine.CommandVersion()) < upgrade.Release05 {
+		return nil
+	}
+	seq, err := w.appliedSeq(v, v.Layout().Of(one.User))
+	if err == nil {
+		seqs[one.User] = seq
+	}
+	return err
+}
+
+// requireOwners adds the conditions for the owners to the commands of their shards.
+func requireOwners(seqs ownerSeqs, layout keyspace.Layout, cs ...*command.Command) {
+	for owner, seq := range seqs {
+		if c := commandFor(cs, layout.Of(owner)); c != nil {
+			c.Writes = append(c.Writes, command.Write{Op: command.Unread, User: owner, Expect: seq})
+		}
+	}
+}
