@@ -94,6 +94,66 @@ func TestMySQLSession_warnsOfOtherOwners(t *testing.T) {
 	}
 }
 
+func TestEngine_removalForOneOwner(t *testing.T) {
+	f, alice, _ := twoSessions(t, engine.Options{})
+	f.Run(root, "CREATE GROUP 'room'; CREATE SHARED TABLE app.news (id INT PRIMARY KEY)")
+	forBob := root
+	forBob.As = "bob"
+	c := connectMySQL(t, f.DB, root)
+	c.ok("", "SET SESSION kalam_user = 'bob'")
+	for _, sql := range []string{"TRUNCATE app.t", "DROP TABLE app.t", "DROP TABLE app.news, app.t", "DROP NAMESPACE app CASCADE"} {
+		f.Fails(forBob, fault.NotEmpty, sql)
+		f.Fails(root, fault.NotEmpty, "EXECUTE AS USER 'bob' ("+sql+")")
+		f.Fails(root, fault.NotEmpty, "EXECUTE IN GROUP 'room' ("+sql+")")
+		if _, err := c.send(sql); !fault.Is(err, fault.NotEmpty) {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	alice.ok("2", "SELECT COUNT(*) FROM t")
+	if got, err := c.send("TRUNCATE news; SHOW WARNINGS"); err != nil || !strings.Contains(got, "all users share") {
+		t.Errorf("a SHARED table: %q, %v", got, err)
+	}
+	c.ok("", "SET kalam_drop_all_owners = 1; TRUNCATE t; SET kalam_drop_all_owners = 0")
+	c.ok("", "INSERT INTO t (n) VALUES (1); TRUNCATE t; SHOW WARNINGS; INSERT INTO t (n) VALUES (1); DROP TABLE t; DROP DATABASE app")
+}
+
+func TestMySQLDump_otherOwners(t *testing.T) {
+	f, _, _ := twoSessions(t, engine.Options{})
+	c, dump := connectMySQL(t, f.DB, root), connectDump(t, f.DB, root)
+	c.ok("", "CREATE TABLE own (id INT PRIMARY KEY); INSERT INTO own VALUES (1)")
+	const rows = "SELECT /*!40001 SQL_NO_CACHE */ id FROM app."
+	for _, begin := range []string{"LOCK TABLES app.t READ, app.own READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT"} {
+		dump.ok("1", begin+"; "+rows+"own")
+		if _, err := dump.send(rows + "t"); !fault.Is(err, fault.NotEmpty) {
+			t.Errorf("an incomplete dump after %s: %v", begin, err)
+		}
+	}
+	dump.ok("", "COMMIT; SET SESSION kalam_user = 'root'; "+rows+"t")
+	dump.ok("1,2", "SET SESSION kalam_user = 'alice'; "+rows+"t")
+	connectDump(t, f.DB, enginetest.Bob).ok("", rows+"t")
+
+	c.ok("", "SET FOREIGN_KEY_CHECKS = 0, SQL_MODE = 'NO_AUTO_VALUE_ON_ZERO'; DROP TABLE IF EXISTS own")
+	if _, err := c.send("DROP TABLE IF EXISTS t"); !fault.Is(err, fault.NotEmpty) {
+		t.Errorf("loading a dump: %v", err)
+	}
+}
+
+func TestMySQLDump_keepsFractions(t *testing.T) {
+	f, _, _ := twoSessions(t, engine.Options{})
+	connectMySQL(t, f.DB, root).ok("", "CREATE TABLE u (id INT PRIMARY KEY, a DATETIME DEFAULT NOW() ON UPDATE NOW(), "+
+		"b TIME, c TIMESTAMP, d DATETIME(0), e DATETIME(3))")
+	shown, err := connectDump(t, f.DB, root).send("SET sql_mode = ''; SHOW CREATE TABLE app.u")
+	for _, want := range []string{"`a` datetime(6) DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6)",
+		"`b` time(6)", "`c` timestamp(6)", "`d` datetime ", "`e` datetime(3)"} {
+		if err != nil || !strings.Contains(shown, want) {
+			t.Errorf("%q, %v; want %s", shown, err, want)
+		}
+	}
+	if shown, err = connectMySQL(t, f.DB, root).send("SHOW CREATE TABLE u"); err != nil || strings.Contains(shown, "(6)") {
+		t.Errorf("an ORM would see a changed type: %q, %v", shown, err)
+	}
+}
+
 // failingOwnerSearch fails the search for owners on other nodes.
 type failingOwnerSearch struct{ remote.Wire }
 

@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -44,31 +43,4 @@ func TestEngine_NoFirstPasswordFromAKeyOrToken(t *testing.T) {
 	b.Run(root, "ALTER USER 'root' SET PASSWORD 'of an embedded database'")
 	b.Run(root, "ALTER USER 'alice' SET PASSWORD 'given by a dba'")
 	b.Run(alice, "ALTER USER 'alice' SET PASSWORD 'her own choice'")
-}
-
-func TestEngine_TruncateForOneUserWarns(t *testing.T) {
-	t.Parallel()
-	b := open(t, "", engine.Options{Storage: engine.Memory})
-	b.Chat()
-	forAlice := root
-	forAlice.As = "alice"
-	for _, c := range []struct {
-		id    engine.Identity
-		sql   string
-		warns bool
-	}{
-		{root, "TRUNCATE chat.messages", false},
-		{forAlice, "TRUNCATE chat.messages", true},
-		{root, "EXECUTE AS USER 'alice' (TRUNCATE chat.messages)", true},
-	} {
-		err := b.DB.Execute(t.Context(), c.id, engine.Request{SQL: c.sql}, func(res *engine.Result) error {
-			if warns := strings.Contains(strings.Join(res.Warnings, ""), "not only those of alice"); warns != c.warns {
-				t.Errorf("%s for %q: the warnings are %q", c.sql, c.id.As, res.Warnings)
-			}
-			return nil
-		})
-		if err != nil {
-			t.Errorf("%s: %v", c.sql, err)
-		}
-	}
 }

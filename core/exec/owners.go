@@ -41,6 +41,7 @@ type ownerPlan struct {
 	jobSource    bulk.Source    // of that job, if it inserts
 	jobNow       time.Time      // of that job, if it has AS OF
 	ownTable     *ddl.Table     // see noteOwnTable
+	dumpedTable  *ddl.Table     // likewise
 	groupTable   *ddl.Table     // see groupCheckingRights
 }
 

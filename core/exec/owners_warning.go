@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
@@ -16,12 +17,32 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// noteOwnTable remembers a USER table of which a dba reads their own rows.
+// noteOwnTable remembers a USER table of which a dba reads their own rows, and a table that a dump
+// reads without having chosen an owner. It is not called for the role user.
 func (r *run) noteOwnTable(t *ddl.Table, owner ident.UserID) {
+	if s := r.req.MySQL; s != nil && s.Dumping && t.PerUser() && r.id.As == "" && r.id.Group == "" &&
+		owner == r.id.Caller {
+		r.owners.dumpedTable = t
+	}
 	if r.id.Role == ident.RoleDBA && r.id.As == "" && owner == r.id.Caller &&
 		t.Kind == ddl.UserTable && !t.ListsFiles() {
 		r.owners.ownTable = t
 	}
+}
+
+// checkDump refuses a query of mysqldump that would leave out the rows of other owners.
+func (r *run) checkDump(ctx context.Context) error {
+	t, search := r.owners.dumpedTable, r.x.Wiring.HasRowsOfOthers
+	onlyLocks := r.req.Hosted != nil && r.req.Hosted.KeepTableLock // as --no-data does too
+	if t == nil || search == nil || onlyLocks {
+		return nil
+	}
+	if found, err := search(ctx, t, r.id.Caller); err != nil || !found {
+		return err
+	}
+	return fault.New(fault.NotEmpty, "table %s has rows of other users or groups, which this dump "+
+		"would lack; use kalam dump or a backup, or choose one owner with "+
+		`--init-command="SET SESSION kalam_user = 'id'"`, t.FullName())
 }
 
 // warnOfOwnRows adds a warning to a dba's SELECT that finds nothing, because its sender probably

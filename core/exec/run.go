@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -180,9 +181,6 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		// A definition runs later.
 		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
-		}
-		if r.st.Kind == dialect.TruncateTable && !r.seesTemporary() {
-			warnOfTruncate(r.id, res)
 		}
 		told = true
 		return sink((*dispatch.Result)(res))
@@ -434,6 +432,9 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 		return err
 	}
 	defer s.Release()
+	if err := r.checkDump(ctx); err != nil {
+		return errors.Join(err, res.Rows.Close())
+	}
 	if r.locks != nil {
 		if res.Rows, err = r.lockQuery(ctx, s, res.Rows); err != nil {
 			return err

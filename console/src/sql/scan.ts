@@ -63,9 +63,10 @@ export function parseParameter(text: string): Json {
 }
 
 const farReaching: [RegExp, string][] = [
-  [/\bTRUNCATE\b(?!\s*\()/i, "TRUNCATE deletes the rows of all users and groups, whichever is chosen at the top."],
+  [/\bTRUNCATE\b(?!\s*\()/i,
+    "TRUNCATE deletes the rows of all users and groups. With one chosen at the top, it fails if others have rows."],
   [/\bDROP\s+((USER|SHARED|STREAM)\s+)?TABLE\b/i,
-    "DROP TABLE deletes the rows of all users and groups, whichever is chosen at the top."],
+    "DROP TABLE deletes the rows of all users and groups. With one chosen at the top, it fails if others have rows."],
   [/\bDROP\s+(NAMESPACE|DATABASE|SCHEMA)\b/i, "Dropping a namespace deletes its rows and files for all users and groups."],
   [/\bALTER\s+(\w+\s+)?TABLE\b[^;]*(?<!\bALTER\s+(COLUMN\s+)?\w+\s+)\bDROP\s+(?!INDEX|KEY|CHECK|CONSTRAINT)/i,
     "Dropping a column deletes its values for all users and groups."],

@@ -21,12 +21,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // Services has a field for each subject.
 type Services struct {
 	Accounts Accounts
+	// HasRowsOfOthers reports whether a table has rows of any owner but one.
+	HasRowsOfOthers func(context.Context, *ddl.Table, ident.UserID) (bool, error)
 }
 
 // Accounts has the services for sign-up and sign-in.

@@ -187,6 +187,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 			SQL: expressions, Gen: p.Gen, Now: p.Now, Followers: p.followers,
 		}),
 	})
+	p.Wiring.HasRowsOfOthers = changes.Verifier.HasRowsOfOthers
 	x := &Executor{schema: changes, listing: p.Listing}
 	x.Executor = exec.New(exec.Parts{
 		Reader: reader, Commits: commit.New(commit.Parts{

@@ -31,26 +31,37 @@ func (s *Schema) hasRowsOfOthers(ctx context.Context, c *statement.Call, t *ddl.
 	return s.Verifier.HasRowsOfOthers(ctx, t, c.ID.Owner())
 }
 
-// guardOtherOwners is called before a statement removes all rows of some tables. If a MySQL client
-// has not confirmed that it means other owners' rows too, it warns, or with mysql.exact refuses.
+// actsForOwner reports whether a statement was sent for one user or group.
+func actsForOwner(c *statement.Call) bool { return c.ID.As != "" || c.ID.Group != "" }
+
+// loadsDump reports whether the session has the settings with which a mysqldump starts.
+func loadsDump(s *result.MySQLSession) bool { return s.SkipForeignKeyChecks && s.NoAutoValueOnZero }
+
+// guardOtherOwners is called before a statement removes all rows of some tables. It refuses to
+// remove other owners' rows on behalf of one owner, in a dump, or over MySQL with mysql.exact.
+// Other MySQL clients get a warning. A MySQL client can confirm that it means those rows too.
 //
 // It guards against mistakes and is no access check: writes are not blocked while it searches.
 func (s *steps) guardOtherOwners(ctx context.Context, c *statement.Call, tables ...*ddl.Table,
 ) error {
-	if c.MySQL == nil || c.MySQL.DropsAllOwners {
+	refuses := actsForOwner(c)
+	confirm := "run it without X-USER-ID, X-Group-ID and EXECUTE"
+	switch {
+	case c.MySQL == nil && !refuses, c.MySQL != nil && c.MySQL.DropsAllOwners:
 		return nil
+	case c.MySQL != nil:
+		refuses = refuses || c.MySQLExact || loadsDump(c.MySQL)
+		confirm = "run SET " + sysvar.DropAllOwners + " = 1 first, for example with mysql --init-command"
 	}
-	const confirm = "to confirm that, run SET " + sysvar.DropAllOwners + " = 1 first, for " +
-		"example with mysql --init-command"
 	for _, t := range tables {
 		switch found, err := s.hasRowsOfOthers(ctx, c, t); {
-		case err != nil && c.MySQLExact:
+		case err != nil && refuses:
 			return fault.Wrap(fault.Internal, err, "could not check whether %s has rows of other "+
-				"owners, which would be removed too (%s)", t.FullName(), confirm)
-		case found && c.MySQLExact:
+				"owners, which would be removed too (to confirm that, %s)", t.FullName(), confirm)
+		case found && refuses:
 			return fault.New(fault.NotEmpty, "table %s has rows of owners other than the current one, "+
-				"which this statement would remove and a mysqldump does not contain; %s", t.FullName(),
-				confirm)
+				"which this statement would remove; use DELETE for one owner's rows, or to remove all, %s",
+				t.FullName(), confirm)
 		case err != nil:
 			warn(c, fmt.Sprintf("this also removed any rows of other owners from %s, which a mysqldump "+
 				"does not contain; the search for them failed: %s", t.FullName(), fault.From(err).Message))

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -142,7 +143,7 @@ func deriveDefinition(
 	}
 	columns := slices.Clone(q.columns)
 	for i := range columns {
-		if typ := &columns[i].Type; c.MySQLExact && ns.MySQL() && lacksPrecision(columns[i]) {
+		if typ := &columns[i].Type; c.MySQLExact && ns.MySQL() && mysqlschema.LacksPrecision(columns[i]) {
 			typ.Declared = strings.ToLower(typ.Kind.SQL()) + "(6)" // or it would get whole seconds
 		}
 	}

@@ -30,6 +30,9 @@ func (s *steps) truncateTable(ctx context.Context, c *statement.Call, n *ast.Tru
 	if err != nil {
 		return "", err
 	}
+	if actsForOwner(c) && !t.PerUser() {
+		warn(c, "TRUNCATE removed all rows of the table, which all users share")
+	}
 	return fmt.Sprintf("table %s truncated", t.FullName()), s.truncate(ctx, t)
 }
 

@@ -3,7 +3,7 @@ package schema
 import (
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -11,16 +11,8 @@ import (
 // With mysql.exact, a time without a precision has whole seconds in a table with MySQL's defaults.
 // It is stored as if (0) had been written, so the table does not depend on the setting later.
 
-// lacksPrecision reports whether c is a time that has microseconds although it did not ask for
-// them. An explicit (6) is in Type.Declared.
-func lacksPrecision(c ddl.Column) bool {
-	k := c.Type.Kind
-	return (k == value.Time || k == value.DateTime || k == value.Timestamp) &&
-		c.Type.Coarse == 0 && c.Type.Declared == ""
-}
-
 func withWholeSeconds(c ddl.Column) ddl.Column {
-	if lacksPrecision(c) {
+	if mysqlschema.LacksPrecision(c) {
 		c.Type.Coarse = ddl.SecondDigits
 	}
 	return c
@@ -39,7 +31,7 @@ func applyWholeSeconds(c *statement.Call, t *ddl.Table) {
 // actionsWithWholeSeconds returns the actions of an ALTER TABLE on t. A table that has times from
 // before the setting keeps microseconds, so that a MODIFY which restates a type rounds no values.
 func actionsWithWholeSeconds(c *statement.Call, t *ddl.Table, actions []ddl.Action) []ddl.Action {
-	if !c.MySQLExact || !t.MySQL || slices.ContainsFunc(t.Columns, lacksPrecision) {
+	if !c.MySQLExact || !t.MySQL || slices.ContainsFunc(t.Columns, mysqlschema.LacksPrecision) {
 		return actions
 	}
 	actions = slices.Clone(actions)

@@ -51,7 +51,7 @@ func (l *Lister) CreateTable(t *ddl.Table, q Quoting) string {
 	var lines []string
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.RowID && !c.ForIndex {
-			lines = append(lines, q.column(t, c))
+			lines = append(lines, q.column(t, l.withStoredPrecision(c)))
 		}
 	}
 	for _, k := range keysOf(t) {
@@ -75,6 +75,24 @@ func (l *Lister) CreateTable(t *ddl.Table, q Quoting) string {
 	}
 	return fmt.Sprintf("CREATE %sTABLE %s (\n  %s\n) %s", kind, q.name(t.Shown()),
 		strings.Join(lines, ",\n  "), q.tableOptions(t))
+}
+
+// withStoredPrecision adds (6) to a time without a precision in a dump, whose values would
+// otherwise be rounded when it is loaded. ORMs must see the type that they declared.
+func (l *Lister) withStoredPrecision(c *ddl.Column) *ddl.Column {
+	if l.Session != nil && l.Session.Dumping && LacksPrecision(*c) {
+		c = new(*c)
+		c.Type.Declared = c.Type.MySQL() + "(6)"
+	}
+	return c
+}
+
+// LacksPrecision reports whether c is a time that has microseconds although it did not ask for
+// them. An explicit (6) is in Type.Declared.
+func LacksPrecision(c ddl.Column) bool {
+	k := c.Type.Kind
+	return (k == value.Time || k == value.DateTime || k == value.Timestamp) &&
+		c.Type.Coarse == 0 && c.Type.Declared == ""
 }
 
 func (q Quoting) tableOptions(t *ddl.Table) string {

@@ -4,8 +4,14 @@ set -eu
 . ./connect.sh
 
 sql -e "INSERT INTO notes (body) VALUES ('mine'); CREATE NAMESPACE plain; CREATE TABLE plain.t (id INT PRIMARY KEY)"
-mysqldump --no-defaults -h "$DB_HOST" -P "$DB_PORT" -u "$DB_USER" --all-databases --routines --events \
-    > all.sql 2> warnings.txt
+dump() {
+    mysqldump --no-defaults -h "$DB_HOST" -P "$DB_PORT" -u "$DB_USER" --all-databases --routines --events "$@" \
+        > all.sql 2> warnings.txt
+}
+if dump; then exit 1; fi
+grep -q 'which this dump would lack' warnings.txt
+dump --no-data
+dump --init-command="SET SESSION kalam_user = '$DB_USER'"
 if grep -i error warnings.txt; then exit 1; fi
 [ "$(grep -c '^-- WARNING' all.sql)" = 1 ]
 
