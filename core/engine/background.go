@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/flush"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/maintenance"
@@ -50,7 +51,9 @@ func (e *Engine) openJobs(context.Context) (err error) {
 	o.Now, o.Logger, o.Resting = e.opts.Now, e.opts.Logger, e.InCluster()
 	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
 	o.Held, o.StorageOf = e.splitter.HoldsJobs, e.storageOfJob
-	kept := job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}
+	kept := bulk.Store{
+		Kept: job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}, Jobs: e.bulk,
+	}
 	e.jobs, err = job.Open(context.Background(), kept, append(e.jobKinds, e.opts.JobKinds...), o)
 	if err != nil {
 		return err

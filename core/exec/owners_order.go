@@ -6,11 +6,15 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // awaitOwnerJobs makes a schema change wait for the writes to ns.*.t that it could cut short, and
@@ -22,7 +26,7 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 	for _, ref := range transaction.AlteredTables(r.st) {
 		if t, err := tables.Table(cmp.Or(ref.Namespace, r.req.Namespace), string(ref.Name)); err == nil {
 			changed = append(changed, t.ID)
-			losses = append(losses, alterLosses(r.st.Node, t)...)
+			losses = append(losses, r.alterLosses(t)...)
 		}
 	}
 	removes, insertsOnly := false, false
@@ -64,13 +68,27 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 }
 
 // alterLosses returns the parts of t that a statement destroys, if it is an ALTER TABLE.
-func alterLosses(n dialect.Node, t *ddl.Table) (losses []bulk.Loss) {
-	alter, ok := n.(*ast.AlterTable)
+func (r *run) alterLosses(t *ddl.Table) (losses []bulk.Loss) {
+	alter, ok := r.st.Node.(*ast.AlterTable)
 	if !ok {
 		return nil
 	}
+	wholeSeconds := r.x.MySQLExact && t.MySQL &&
+		!slices.ContainsFunc(t.Columns, mysqlschema.LacksPrecision)
+	oldNames := make(map[string]string)
 	for _, action := range alter.Actions {
 		switch a := action.(type) {
+		case *ddl.RenameColumn:
+			oldNames[a.To] = a.From
+		case *ddl.ModifyColumn:
+			next := a.Column
+			if wholeSeconds && mysqlschema.LacksPrecision(next) {
+				next.Type.Coarse = ddl.SecondDigits
+			}
+			i := t.Column(cmp.Or(oldNames[next.Name], next.Name))
+			if i >= 0 && !keepsValues(&t.Columns[i], &next) {
+				losses = append(losses, bulk.Loss{Table: t.ID, Column: t.Columns[i].ID})
+			}
 		case *ddl.DropColumn:
 			if i := t.Column(a.Name); i >= 0 {
 				losses = append(losses, bulk.Loss{Table: t.ID, Column: t.Columns[i].ID, Dropped: true})
@@ -82,6 +100,43 @@ func alterLosses(n dialect.Node, t *ddl.Table) (losses []bulk.Loss) {
 		}
 	}
 	return losses
+}
+
+// keepsValues reports whether a MODIFY is sure not to round or replace values. It fails by itself
+// for one that is too large or too long.
+func keepsValues(old, next *ddl.Column) bool {
+	from, to := old.Type, next.Type
+	isExact := func(t ddl.Type) bool { return t.Kind == value.Decimal || t.WidensInteger(t) }
+	switch {
+	case next.Generated != nil && old.Generated == nil:
+		return false
+	case from.Kind == to.Kind, isExact(from) && isExact(to):
+		return to.Scale >= from.Scale && to.Coarse <= from.Coarse &&
+			(to.Restriction == nil || to.Declared == from.Declared)
+	}
+	return to.Kind == value.Text || to.Kind == value.Bytes
+}
+
+// checkEmptying refuses a script's DELETE of all rows of a SHARED table that a job still needs.
+func (r *run) checkEmptying(writes *writeset.Set) error {
+	if r.st.Kind != dialect.Delete || r.id.Role == ident.RoleUser || r.stepOf != nil ||
+		r.x.owners.Jobs == nil {
+		return nil
+	}
+	var checked []ident.TableID
+	for w := range writes.All() {
+		if w.Table.Kind != ddl.SharedTable || slices.Contains(checked, w.Table.ID) {
+			continue
+		}
+		if plan.Summarize(r.st.Text).Uses().Filter != "" {
+			return nil
+		}
+		if err := r.x.owners.Jobs.CheckEmptying(w.Table.ID); err != nil {
+			return err
+		}
+		checked = append(checked, w.Table.ID)
+	}
+	return nil
 }
 
 // changesExisting reports whether an action changes a name, key or value that a job may depend on.

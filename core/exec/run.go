@@ -555,6 +555,11 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 			res, err = r.x.SQL.Run(ctx, r.st, r.env(s))
 		}
 	}
+	if err == nil && res.Writes != nil {
+		if err := r.checkEmptying(res.Writes); err != nil {
+			return nil, errors.Join(err, res.Rows.Close())
+		}
+	}
 	if err == nil && res.HintWarnings != nil {
 		r.warnings = &res.HintWarnings
 	}

@@ -147,6 +147,12 @@ func (m *Manager) Forget(ctx context.Context) error {
 	return errors.Join(m.saveEnds(ctx), m.forget(ctx))
 }
 
+// retainingStore is a Store with records that must outlast the retention.
+type retainingStore interface {
+	// Needed returns those among the ended jobs, which are in order.
+	Needed(ended []Record) (map[ident.JobID]bool, error)
+}
+
 func (m *Manager) forget(ctx context.Context) error {
 	var ended []Record
 	err := m.store.Each(func(r Record) error {
@@ -155,13 +161,17 @@ func (m *Manager) forget(ctx context.Context) error {
 		}
 		return ctx.Err()
 	})
+	var needed map[ident.JobID]bool
+	if s, ok := m.store.(retainingStore); ok && err == nil {
+		needed, err = s.Needed(ended)
+	}
 	if err != nil {
 		return err
 	}
 	before := m.opts.Now().Add(-m.opts.Retention)
 	var old []ident.JobID
 	for i, r := range ended {
-		if len(ended)-i > m.opts.MaxKept || r.Finished.Before(before) {
+		if !needed[r.ID] && (len(ended)-i > m.opts.MaxKept || r.Finished.Before(before)) {
 			old = append(old, r.ID)
 		}
 	}

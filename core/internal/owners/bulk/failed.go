@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -69,6 +70,27 @@ func (j *Jobs) CheckLosses(losses []Loss) error {
 	return j.checkFailed(all, func(t *transfer) bool { return t.needs(losses) })
 }
 
+// CheckEmptying refuses to delete all rows of a table that an unfinished or failed job reads. It
+// does not wait, so it works on any node.
+func (j *Jobs) CheckEmptying(table ident.TableID) error {
+	all, err := j.opts.Manager().List()
+	if err != nil {
+		return err
+	}
+	for _, rec := range all {
+		if !isUnfinished(&rec) {
+			continue
+		}
+		if use, err := j.useOf(&rec.Request); err != nil {
+			return err
+		} else if slices.Contains(use.Reads, table) {
+			return stillUsedBy(rec.ID)
+		}
+	}
+	losses := j.withCascades([]Loss{{Table: table}})
+	return j.checkFailed(all, func(t *transfer) bool { return t.needs(losses) })
+}
+
 // checkOverwrites is CheckLosses for a job. It is called when the job is created, and again when it
 // runs, because an earlier job in its queue may have failed in between.
 func (j *Jobs) checkOverwrites(ctx context.Context, r *job.Request) error {
@@ -117,25 +139,18 @@ func (j *Jobs) lossesOf(t *transfer) (losses []Loss) {
 	return j.withCascades(losses)
 }
 
-// withCascades adds the effects of ON DELETE.
+// withCascades adds the effects of ON DELETE and ON UPDATE.
 func (j *Jobs) withCascades(losses []Loss) []Loss {
 	tables := j.opts.Catalog.Snapshot()
 	for i := 0; i < len(losses); i++ {
-		parent, ok := tables.TableByID(losses[i].Table)
-		if !ok || losses[i].Column != 0 || losses[i].Dropped {
-			continue
-		}
-		links := tables.Links(parent.ID)
-		if links == nil {
+		links := tables.Links(losses[i].Table)
+		if links == nil || losses[i].Dropped {
 			continue
 		}
 		for _, l := range links.Children {
-			switch rows := (Loss{Table: l.Child.ID}); {
-			case l.Key.OnDelete == ddl.Cascade && !slices.Contains(losses, rows):
-				losses = append(losses, rows)
-			case l.Key.OnDelete == ddl.SetNull:
-				for _, column := range l.Key.Columns {
-					losses = append(losses, Loss{Table: l.Child.ID, Column: column})
+			for _, column := range lostInChild(l, losses[i].Column) {
+				if loss := (Loss{Table: l.Child.ID, Column: column}); !slices.Contains(losses, loss) {
+					losses = append(losses, loss)
 				}
 			}
 		}
@@ -143,13 +158,30 @@ func (j *Jobs) withCascades(losses []Loss) []Loss {
 	return losses
 }
 
-// checkFailed returns an error if one of the jobs, from oldest to newest, protects its sources and
-// conflicts with a statement.
-func (j *Jobs) checkFailed(all []job.Record, conflicts func(*transfer) bool) error {
-	type failure struct {
-		job.Record
-		transfer
+// lostInChild returns the columns that a foreign key overwrites when one of its parent is written.
+// As in Loss, 0 stands for deleted rows.
+func lostInChild(l *ddl.Link, column ident.ColumnID) []ident.ColumnID {
+	referenced := slices.ContainsFunc(l.ParentColumns, func(i int) bool {
+		return l.Parent.Columns[i].ID == column
+	})
+	switch k := l.Key; {
+	case column == 0 && k.OnDelete == ddl.Cascade:
+		return []ident.ColumnID{0}
+	case column == 0 && k.OnDelete == ddl.SetNull,
+		referenced && (k.OnUpdate == ddl.Cascade || k.OnUpdate == ddl.SetNull):
+		return k.Columns
 	}
+	return nil
+}
+
+type failure struct {
+	job.Record
+	transfer
+}
+
+// failures returns those of the jobs, from oldest to newest, that still protect their sources and
+// that conflicts accepts.
+func (j *Jobs) failures(all []job.Record, conflicts func(*transfer) bool) ([]failure, error) {
 	var failures []failure
 	tables := j.opts.Catalog.Snapshot()
 	for _, rec := range all {
@@ -159,7 +191,7 @@ func (j *Jobs) checkFailed(all []job.Record, conflicts func(*transfer) bool) err
 		}
 		switch t, err := transferOf(&rec.Request, tables); {
 		case err != nil:
-			return err
+			return nil, err
 		case !failed:
 			failures = slices.DeleteFunc(failures, func(f failure) bool {
 				return rec.Kind == f.Kind && t.movesSameColumns(&f.transfer) &&
@@ -169,8 +201,14 @@ func (j *Jobs) checkFailed(all []job.Record, conflicts func(*transfer) bool) err
 			failures = append(failures, failure{rec, t})
 		}
 	}
-	if len(failures) == 0 {
-		return nil
+	return failures, nil
+}
+
+// checkFailed returns an error for the first of the failures.
+func (j *Jobs) checkFailed(all []job.Record, conflicts func(*transfer) bool) error {
+	failures, err := j.failures(all, conflicts)
+	if err != nil || len(failures) == 0 {
+		return err
 	}
 	f := &failures[0]
 	return fault.New(fault.InUse, "the statement would destroy values that job %s, a write to "+
@@ -190,4 +228,24 @@ func Dismiss(ctx context.Context, m *job.Manager, rec *job.Record) error {
 	params := maps.Clone(rec.Params)
 	delete(params, paramTransfer)
 	return m.SetParams(ctx, rec.ID, params)
+}
+
+// Store is the store of all jobs. It keeps a failed job for as long as that protects anything.
+type Store struct {
+	job.Kept
+	Jobs *Jobs
+}
+
+// Needed returns the jobs that must outlast the retention. Of those that move the same columns it
+// returns the newest, so that a scheduled write which always fails does not fill the store.
+func (s Store) Needed(ended []job.Record) (map[ident.JobID]bool, error) {
+	failures, err := s.Jobs.failures(ended, func(t *transfer) bool {
+		return t.Target.ID != 0 && len(t.Sources)+len(t.Target.Copied)+len(t.Target.Tested) > 0
+	})
+	needed, seen := make(map[ident.JobID]bool), make(map[string]bool)
+	for _, f := range slices.Backward(failures) {
+		columns := fmt.Sprint(f.Kind, f.transfer.Target, f.Sources, f.Assigned)
+		needed[f.ID], seen[columns] = !seen[columns], true
+	}
+	return needed, err
 }

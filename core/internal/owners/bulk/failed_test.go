@@ -3,6 +3,8 @@ package bulk_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -73,4 +75,51 @@ func TestJobs_failureStopsQueuedOverwrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Want(enginetest.Alice, "900", "SELECT COUNT(n) FROM app.a")
+}
+
+// failedCopy returns a database in which a job has failed to copy from app.a and app.shared.
+func failedCopy(t *testing.T, o engine.Options) *enginetest.Fixture {
+	o.Storage = engine.Memory
+	f := enginetest.New(t, "", o)
+	f.Run(enginetest.Root, `CREATE NAMESPACE app; USE app; CREATE TABLE parent (id INT PRIMARY KEY, code INT UNIQUE);
+		CREATE TABLE a (id INT PRIMARY KEY, n DECIMAL(9,2), at DATETIME, code INT,
+			FOREIGN KEY (code) REFERENCES parent (code) ON UPDATE SET NULL ENFORCED);
+		CREATE TABLE b (id INT PRIMARY KEY, n TINYINT, at DATETIME, code INT);
+		CREATE SHARED TABLE shared (k INT PRIMARY KEY); INSERT INTO shared VALUES (1), (2)`)
+	f.Run(enginetest.Alice, "INSERT INTO app.a (id, n) VALUES (1, 900.25)")
+	f.RunJob(copyRows, "failed")
+	return f
+}
+
+const copyRows = "INSERT INTO app.*.b SELECT _owner, k, n, at, code FROM app.*.a JOIN app.shared ON k = id"
+
+func TestJobs_failureStopsIndirectLosses(t *testing.T) {
+	for _, sql := range []string{
+		"ALTER TABLE app.a MODIFY n INT", "ALTER TABLE app.a CHANGE n m DECIMAL(9,1)",
+		"ALTER TABLE app.a MODIFY at DATETIME(0)", "UPDATE app.*.parent SET code = 1", "DELETE FROM app.shared",
+	} {
+		t.Run(sql, func(t *testing.T) {
+			f := failedCopy(t, engine.Options{})
+			f.Run(enginetest.Root, "ALTER TABLE app.a MODIFY n DECIMAL(12,3); DELETE FROM app.shared WHERE k = 2")
+			f.Fails(enginetest.Root, fault.InUse, sql)
+			f.Run(enginetest.Root, "DROP TABLE app.b; "+sql)
+		})
+	}
+}
+
+func TestJobs_failureOutlastsRetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o engine.Options
+		o.Jobs.Retention = time.Minute
+		root, f := enginetest.Root, failedCopy(t, o)
+		f.RunJob(copyRows, "failed")
+		const count = "SELECT COUNT(*) FROM system.jobs WHERE status = 'failed'"
+		<-time.After(25 * time.Minute)
+		f.Want(root, "1", count)
+		f.Fails(root, fault.InUse, "DROP TABLE app.a")
+		f.Run(root, "ALTER TABLE app.b MODIFY n INT")
+		f.Complete(copyRows)
+		<-time.After(25 * time.Minute)
+		f.Want(root, "0", count)
+	})
 }

@@ -75,14 +75,18 @@ func (j *Jobs) AwaitConflicting(ctx context.Context, conflicts func(Use) bool) e
 		case err != nil && (ctx.Err() != nil || waiting.Err() == nil):
 			return err
 		case !rec.State.Ended():
-			return fault.New(fault.InUse, "job %s, a write for all owners, still uses the table; run the "+
-				"statement again after WAIT FOR JOB '%[1]s' shows that it has completed", rec.ID)
+			return stillUsedBy(rec.ID)
 		case rec.State != job.Completed:
 			return fault.New(fault.InUse, "job %s, a write for all owners that used the table, ended as "+
 				"%s; check its error in system.jobs before you run the statement again", rec.ID, rec.State)
 		}
 	}
 	return nil
+}
+
+func stillUsedBy(id ident.JobID) error {
+	return fault.New(fault.InUse, "job %s, a write for all owners, still uses the table; run the "+
+		"statement again after WAIT FOR JOB '%[1]s' shows that it has completed", id)
 }
 
 // awaitEarlier orders a new job after those that read its target or write its sources. Jobs with
