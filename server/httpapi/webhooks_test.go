@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -63,8 +64,9 @@ func TestAPI_webhook(t *testing.T) {
 	if got := fmt.Sprint(s.MustSQL(t, servertest.Root(), "SELECT cents FROM app.ana.wallets")[0].Rows); got != "[[6]]" {
 		t.Errorf("the wallet has %s", got)
 	}
-	if log := s.Log.String(); !strings.Contains(log, "no refunds") || strings.Contains(log, webhookSecret) {
-		t.Errorf("the log lacks the failure, or has the secret:\n%s", log)
+	if log := s.Log.String(); !strings.Contains(log, "error=RAISED") ||
+		regexp.MustCompile("(INFO|WARN).*no refunds").MatchString(log) || strings.Contains(log, webhookSecret) {
+		t.Errorf("the log lacks the failure, or has its message or the secret:\n%s", log)
 	}
 }
 

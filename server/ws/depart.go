@@ -65,7 +65,8 @@ func (c *conn) depart(who session.Identity) {
 			break
 		}
 		if err := c.runOnDisconnect(ctx, who, sql); err != nil {
-			log.Info("a statement of on_disconnect failed", "error", err)
+			log.Info("a statement of on_disconnect failed", "code", fault.CodeOf(err))
+			log.Debug("the error of on_disconnect", "error", err) // which may quote a row
 		}
 	}
 	c.onDisconnect = nil

@@ -3,6 +3,7 @@ package ws_test
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -131,6 +132,9 @@ func TestAuthenticate_OnDisconnect(t *testing.T) {
 	c := open(`["INSERT INTO chat.nothing VALUES (1)", "INSERT INTO chat.messages VALUES (1, 'left')"]`)
 	c.expect(wire.TypeAuthSuccess)
 	gone(c, 1)
+	if log := s.Log.String(); !strings.Contains(log, "code=TABLE_NOT_FOUND") || regexp.MustCompile("INFO.*chat.nothing").MatchString(log) {
+		t.Errorf("the log lacks the failure's code, or has its message:\n%s", log)
+	}
 
 	c = open(`["INSERT INTO chat.messages VALUES (2, 'left')"]`)
 	c.expect(wire.TypeAuthSuccess)

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -62,6 +63,10 @@ const logInterval = 10 * time.Second
 // count records the outcome of a request. d is empty if no webhook was found.
 func (r *Receiver) count(d *Definition, outcome, cause string) {
 	if r.updateStats(d, outcome, Incident{r.deps.Now(), cause}) {
+		if outcome == Failed { // a RAISE may quote the event, so only the code is logged by default
+			r.deps.Logger.Debug("the cause of a failed delivery", "webhook", d.Name, "error", cause)
+			cause, _, _ = strings.Cut(cause, ": ")
+		}
 		r.deps.Logger.Warn("a webhook delivery was not handled; see SHOW WEBHOOKS",
 			"webhook", d.Name, "outcome", outcome, "error", cause)
 	}

@@ -381,7 +381,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.hasCredits(70);
     call.refuse();
     await ana.sees("The answer failed. You got your credits back.");
-    assert.match(readFileSync(join(server.dir, "log"), "utf8"), /there is no such model/);
+    assert.match(readFileSync(join(server.dir, "log"), "utf8"), /404.*model_not_found/);
     const next = await ask(ana, "This one is filtered");
     assert.doesNotMatch(JSON.stringify(next.body), /This one fails/);
     next.refuse(400, "content_filter", "the prompt was filtered");

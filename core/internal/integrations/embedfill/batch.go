@@ -53,7 +53,8 @@ func (c *column) step(ctx context.Context) (progressed bool, err error) {
 	}
 	h, err := c.openModel(ctx)
 	if err != nil {
-		c.pauseModel(ctx, err, 0)
+		c.modelState().extend(c.now(), 0)
+		c.reportError(ctx, err)
 		return false, nil
 	}
 	if !h.Matches(c.definition().Embed) || h.CanFill(c.definition()) != nil {
@@ -142,11 +143,6 @@ func (c *column) errOtherModel() error {
 	}
 	return fault.New(fault.PreconditionFailed, "the column was declared for another definition of "+
 		"the model; drop it and add it again")
-}
-
-func (c *column) pauseModel(ctx context.Context, err error, atLeast time.Duration) {
-	c.modelState().extend(c.now(), atLeast)
-	c.reportError(ctx, err)
 }
 
 func (c *column) pauseOwner(ctx context.Context, q *ownerQueue, err error) {
@@ -260,7 +256,7 @@ func (c *column) unchanged(ctx context.Context, items []*batchItem) []*batchItem
 func (c *column) refuse(item *batchItem, reason string) {
 	delete(item.queue.pending, string(item.row.pk))
 	c.refused++
-	c.Logger.Warn("a text gets no embedding", "table", c.table.FullName(),
-		"column", c.definition().Name, "reason", reason)
+	c.Logger.Warn("a text gets no embedding; see SHOW MODELS", "table", c.table.FullName(),
+		"column", c.definition().Name, "bytes", len(item.text))
 	c.reportProblem("a text gets no vector: " + reason)
 }

@@ -141,7 +141,8 @@ func (f *Filler) finish(ctx context.Context, r *request) {
 	switch {
 	case r.outage:
 		m.changed = r.handle.Changed
-		c.pauseModel(ctx, r.handle.Fault(r.failure), r.failure.RetryAfter)
+		c.modelState().extend(c.now(), r.failure.RetryAfter)
+		c.reportProblem(fault.From(r.handle.Fault(r.failure)).Message) // Fault logs it
 	case len(r.items) > 1:
 		c.split(r.items, r.failure)
 	default:

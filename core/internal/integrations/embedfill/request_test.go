@@ -1,6 +1,7 @@
 package embedfill_test
 
 import (
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -109,5 +110,26 @@ func TestRequest_failedBatchIsSplitBetweenOwners(t *testing.T) {
 	f.wantSent("test", 0)
 	if f.sent("text") == len(owners) {
 		t.Error("no owner shared a batch with the bad texts")
+	}
+}
+
+func TestRequest_logLacksTheProvidersMessage(t *testing.T) {
+	for _, status := range []int{http.StatusBadRequest, http.StatusUnauthorized} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			var log strings.Builder
+			f := start(t, engine.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			f.provider.OnRequest(func(r modeltest.Request) *modeltest.Failure {
+				if status == http.StatusBadRequest && !strings.HasPrefix(r.Texts[0], "private") {
+					return nil
+				}
+				return &modeltest.Failure{Status: status, Message: "private 1 is refused"}
+			})
+			f.insertTexts(alice, "notes", "private", 1)
+			f.awaitProblem("private 1")
+			f.Close()
+			if strings.Contains(log.String(), "private 1") {
+				t.Errorf("status %d: the log has the text:\n%s", status, &log)
+			}
+		})
 	}
 }

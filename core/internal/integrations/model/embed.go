@@ -59,7 +59,7 @@ func (s *Service) TryEmbed(ctx context.Context, c Caller, name string, texts []s
 		return vectors, err
 	}
 	if !fault.Is(err, fault.RateLimitExceeded) && !fault.Is(err, fault.PayloadTooLarge) { // no flood
-		s.deps.Logger.Warn("TRY_EMBED returns NULL", "model", h.Name, "error", err)
+		s.deps.Logger.Warn("TRY_EMBED returns NULL", "model", h.Name, "code", fault.CodeOf(err))
 	}
 	return slices.Repeat([]value.Value{value.NullValue}, len(texts)), nil
 }

@@ -139,7 +139,8 @@ func (s *Service) Open(ctx context.Context, c Caller, name string) (*Handle, err
 		return nil, NotFound(name)
 	}
 	if h.secret, err = s.secret(&h.Definition); err != nil {
-		return nil, h.failure(fault.PreconditionFailed, "can't be called", fault.From(err).Message)
+		return nil, h.failure(fault.PreconditionFailed, "can't be called",
+			&modelapi.Error{Message: fault.From(err).Message, Err: err})
 	}
 	return h, nil
 }
@@ -166,25 +167,31 @@ func (h *Handle) Fault(e *modelapi.Error) error {
 	case fault.Is(e.Err, fault.RateLimitExceeded): // a limit of ours, so no request was made
 		return e.Err
 	case fault.Is(e.Err, fault.PermissionDenied): // the host has an address that is not allowed
-		return h.failure(fault.PreconditionFailed, "can't be called", e.Error())
+		return h.failure(fault.PreconditionFailed, "can't be called", e)
 	case e.Kind != "":
 		r := refusals[e.Kind]
-		return detail.WithReason(h.failure(r.code, r.summary, e.Error()), r.reason)
+		return detail.WithReason(h.failure(r.code, r.summary, e), r.reason)
 	case e.Retryable:
-		err := h.failure(fault.ModelUnavailable, "is not available at the moment", e.Error())
+		err := h.failure(fault.ModelUnavailable, "is not available at the moment", e)
 		err.RetryAfter = e.RetryAfter
 		return err
 	case e.BadInput:
-		return h.failure(fault.InvalidParameter, "refused the input, which may be too long", e.Error())
+		return h.failure(fault.InvalidParameter, "refused the input, which may be too long", e)
 	}
-	return h.failure(fault.PreconditionFailed, "gave no usable response", e.Error())
+	return h.failure(fault.PreconditionFailed, "gave no usable response", e)
 }
 
 // failure logs a failed call, and returns its error. Only a dba gets the cause, which may describe
-// the provider's account.
-func (h *Handle) failure(code fault.Code, summary, cause string) *fault.Error {
-	cause, _ = outbound.Mask(cause, map[string]string{"secret": h.secret}, 1, false)
-	h.service.deps.Logger.Warn("a call of a model failed", "model", h.Name, "error", cause)
+// the provider's account. It may also quote a user's text, and no erasure reaches the log.
+func (h *Handle) failure(code fault.Code, summary string, e *modelapi.Error) *fault.Error {
+	cause, _ := outbound.Mask(e.Error(), map[string]string{"secret": h.secret}, 1, false)
+	log, logged := h.service.deps.Logger.With("model", h.Name), cause
+	if e.Err == nil { // otherwise the cause is in the connection or our settings
+		logged = "the model " + summary + "; set logging.level to debug for the message"
+		log.Debug("the message of a failed call of a model", "error", cause)
+	}
+	log.Warn("a call of a model failed", "status", e.Status, "code", fault.Excerpt(e.Code, 64),
+		"error", logged)
 	if !access.Manages(h.caller.Payer.Role) {
 		return fault.New(code, "model %s %s; the server's log has the reason", h.Name, summary)
 	}

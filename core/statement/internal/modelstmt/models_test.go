@@ -162,7 +162,8 @@ func TestModel_secretStaysHidden(t *testing.T) {
 	t.Parallel()
 	const secret = "sk_Wrong7Key91"
 	log := new(lockedBuffer)
-	f := openGranted(t, engine.Options{SlowStatements: time.Nanosecond, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	f := openGranted(t, engine.Options{SlowStatements: time.Nanosecond,
+		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	var shown []any
 	for _, rest := range []string{"(secret = %s)", `(secret = "%s")`, "(secret '%s')", "('%s')", "(secret = 's' '%s')"} {
 		shown = append(shown, f.Fails(root, fault.InvalidSQL, "ALTER MODEL mini SET "+fmt.Sprintf(rest, secret)))
@@ -173,8 +174,15 @@ func TestModel_secretStaysHidden(t *testing.T) {
 	f.contains(forUser, "the server's log has the reason")
 	shown = append(shown, forRoot, forUser, f.Rows(root, "SHOW MODELS"),
 		f.Rows(root, "SELECT * FROM system.audit_log"), f.Rows(root, "SELECT * FROM system.slow_queries"))
+	f.Run(root, "SELECT TRY_EMBED('mini', 'text')")
 	f.Close()
 	f.contains(log.String(), "wrong API key")
+	f.contains(log.String(), "status=401")
+	for line := range strings.Lines(log.String()) {
+		if strings.Contains(line, "wrong API key") && !strings.Contains(line, "level=DEBUG") {
+			t.Errorf("the provider's message is logged by default: %s", line)
+		}
+	}
 	if text := fmt.Sprint(shown, log.String()); strings.Contains(strings.ToLower(text), strings.ToLower(secret)) {
 		t.Errorf("the secret is shown: %s", text)
 	}
