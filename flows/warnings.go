@@ -121,6 +121,8 @@ func (n *nameResolver) checkQuery(ctx context.Context, checker nameChecker, env 
 			var labels []string
 			if labels, err = checker.CheckNames(ctx, parsed[0].Text, env); labels != nil && !hasLiterals {
 				columns = p.ColumnNames(labels)
+			} else if labels == nil && err == nil {
+				columns = []string{} // a write without RETURNING
 			}
 		}
 	}
@@ -178,6 +180,9 @@ func (n *nameResolver) checkReferences(
 		}
 		name := strings.ToLower(ref.Path[0])
 		columns := returned[ref.Of+"."+name]
+		if columns != nil && len(columns) == 0 {
+			return fault.New(fault.ColumnNotFound, "step %s returns no rows; add RETURNING to it", name)
+		}
 		if columns != nil && !slices.Contains(columns, ref.Column()) {
 			what := "step"
 			if ref.Of == eachRow {

@@ -33,6 +33,7 @@ func TestFlow_warnsOfMissingNames(t *testing.T) {
 		{"SELECT RUN.id, RUN.name", "RUN.name does not exist"},
 		{"STEP a SELECT NEW.id, OLD.id; SELECT STEP.a.id", "step a returns no column named id"},
 		{"STEP a DELETE FROM sums RETURNING n; SELECT STEP.a.m", "step a returns no column named m"},
+		{"STEP a DELETE FROM sums; SELECT STEP.a.n", "step a returns no rows; add RETURNING"},
 		{"STEP a HTTP POST 'https://desk.example.com/'; SELECT STEP.a.status, STEP.a.code", "step a returns no column named code"},
 		{"RUN FLOW other WITH (n = (SELECT MAX(m) FROM sums))", "column m does not exist"},
 	} {
