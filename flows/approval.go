@@ -139,7 +139,7 @@ func (g *generation) renewApproval(ctx context.Context) error {
 			return err
 		}
 		decided, err := t.readDecision(t.id, renewed.ID)
-		if err != nil || decided != nil && !*decided.Approved {
+		if err != nil || decided != nil { // APPROVE has checked the row
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ type decisionRequest struct {
 	ID      string       `json:"id"`
 	User    ident.UserID `json:"user"`
 	Approve bool         `json:"approve"`
+	Shown   *string      `json:"shown,omitempty"`
 	Request string       `json:"request"` // the same for each copy of one statement
 }
 
@@ -53,7 +54,7 @@ func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideTo
 	if err != nil {
 		return nil, err
 	}
-	line, err := s.askRunShard(ctx, shard, question{Decide: &decisionRequest{ID: n.ID,
+	line, err := s.askRunShard(ctx, shard, question{Decide: &decisionRequest{ID: n.ID, Shown: n.Shown,
 		User: c.ID.User(), Approve: n.Approve, Request: cmp.Or(receipt, rand.Text())}},
 		errNoApproval(n.ID))
 	return said("%s", line), err
@@ -86,7 +87,8 @@ func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decis
 	*approval, error,
 ) {
 	id := runOfApproval(d.ID)
-	if _, _, err := s.one(shard, id); err != nil { // its flow or owner is gone, or it has moved
+	_, f, err := s.one(shard, id)
+	if err != nil { // its flow or owner is gone, or it has moved
 		return nil, err
 	}
 	r, err := s.readRun(shard, id)
@@ -96,6 +98,15 @@ func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decis
 	if r == nil || r.State.ended() || r.askerID() != d.User || !r.Approval.pending() ||
 		r.Approval.ID != d.ID || !s.Now().Before(r.Approval.Expires) {
 		return nil, errNoApproval(d.ID)
+	}
+	if r.of = f.version(r.Version); d.Approve {
+		if err := s.checkShown(ctx, shard, r, d); err != nil {
+			// A copy of the statement may have been faster, and the run has changed the row since.
+			if first, _ := s.readDecision(shard, d.ID); first != nil {
+				return first, nil
+			}
+			return nil, err
+		}
 	}
 	decided := *r.Approval
 	if decided.Approved, decided.Request = &d.Approve, d.Request; !d.Approve {

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/backend"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -59,6 +60,13 @@ func (a *assistant) askForApproval(who engine.Identity, turn int) string {
 
 func approveSQL(id string) string { return "APPROVE TOOL CALL '" + id + "'" }
 func denySQL(id string) string    { return "DENY TOOL CALL '" + id + "'" }
+
+// approveShownSQL approves the call that a turn shows.
+func (a *assistant) approveShownSQL(who engine.Identity, turn int) string {
+	id, part, _ := strings.Cut(a.text(who,
+		fmt.Sprint("SELECT parts->>'$[1].approval.id', parts->'$[1]' FROM shop.asks WHERE id = ", turn)), "|")
+	return approveSQL(id) + " SHOWN '" + part + "'"
+}
 
 func (a *assistant) wantNotCalled(who engine.Identity, turn int, reason string) {
 	a.t.Helper()
@@ -107,14 +115,14 @@ func TestApproval_onlyByItsUser(t *testing.T) {
 	a.run(bob, `UPDATE shop.asks SET parts = JSON_SET(parts, '$[1].state', 'approval-responded', '$[1].approval.approved', TRUE)`)
 	a.eventually(alice, "SELECT parts->>'$[1].input.fact', parts->>'$[1].state' FROM shop.asks", "x|approval-requested")
 	a.expect(alice, "SELECT COUNT(*) FROM shop.notes", "0")
-	a.run(user("alice"), approveSQL(id)) // the id is enough to find the group
+	a.run(user("alice"), a.approveShownSQL(alice, 1)) // the id is enough to find the group
 	a.answers(alice, 1, notedBy("alice"))
 
 	backEnd := root
 	backEnd.As = "alice"
-	id = a.askForApproval(alice, 2)
+	a.askForApproval(alice, 2)
 	a.run(root, "ALTER GROUP 'team' DROP MEMBER 'alice'")
-	a.run(backEnd, approveSQL(id))
+	a.run(backEnd, a.approveShownSQL(bob, 2))
 	a.eventually(bob, "SELECT COUNT(outcome) FROM shop.asks", "2")
 	a.expect(bob, "SELECT COUNT(*) FROM shop.notes", "1")
 }
@@ -130,13 +138,15 @@ func TestApproval_forgedPartsAskAgain(t *testing.T) {
 	decideForged := func(parts, decision string) {
 		a.run(root, "ALTER FLOW shop.answer PAUSE")
 		a.eventually(root, "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'running'", "0")
-		a.run(alice, "UPDATE shop.asks SET parts = "+parts+";"+decision)
+		a.run(alice, "UPDATE shop.asks SET parts = "+parts)
+		a.refuses(alice, approveSQL(id), fault.NotFound)
+		a.run(alice, decision)
 		a.run(root, "ALTER FLOW shop.answer RESUME")
 	}
 	const otherInput = "JSON_SET(parts, '$[1].input.fact', 'forged')"
 	for _, parts := range []string{otherInput, "JSON_SET(parts, '$[1].type', 'tool-harmless')", "JSON_REMOVE(parts, '$[1]')",
 		"JSON_ARRAY(parts->'$[0]', JSON_SET(parts->'$[1]', '$.input', 1, '$.state', 'other'), parts->'$[1]')"} {
-		decideForged(parts, approveSQL(id))
+		decideForged(parts, "SELECT 1")
 		id = a.nextApproval(alice, 1, id)
 		a.expect(alice, "SELECT parts->>'$[1].type', parts->>'$[1].input.fact' FROM shop.asks", "tool-note|x")
 	}
@@ -160,7 +170,11 @@ func TestApproval_unusualArgumentsAreNoForgery(t *testing.T) {
 		t.Logf("arguments %.40s", arguments)
 		id := a.askForApproval(alice, turn)
 		a.runWhere("status = 'waiting'")
-		a.run(alice, approveSQL(id))
+		part := a.text(alice, fmt.Sprint("SELECT parts->'$[1]' FROM shop.asks WHERE id = ", turn))
+		if err := a.request(alice, engine.Request{SQL: "APPROVE TOOL CALL $1 SHOWN $2",
+			Params: []value.Value{value.NewText(id), value.NewText(part)}}); err != nil {
+			t.Fatal(err)
+		}
 		a.answers(alice, turn, "Done.|stop 20 10 1")
 	}
 }
@@ -252,7 +266,7 @@ func TestApproval_changesMeanwhile(t *testing.T) {
 
 	id = a.askForApproval(alice, 2)
 	a.run(root, "ALTER FLOW shop.answer PAUSE")
-	a.run(alice, "UPDATE shop.asks SET question = 'stop' WHERE id = 2;"+approveSQL(id))
+	a.run(alice, approveSQL(id)+"; UPDATE shop.asks SET question = 'stop' WHERE id = 2")
 	a.run(root, "ALTER FLOW shop.answer RESUME")
 	a.answers(alice, 2, "|cancelled 10 5 0")
 
@@ -484,6 +498,68 @@ func TestApproval_manual(t *testing.T) {
 	a.eventually(alice, "SELECT parts->>'$[1].state' FROM app.turns", "approval-requested")
 	a.refuses(alice, "UPDATE app.turns SET parts = '[]'", fault.PermissionDenied)
 	a.refuses(alice, "INSERT INTO app.turns (parts) VALUES ('[]')", fault.PermissionDenied)
-	a.run(alice, approveSQL(a.text(alice, "SELECT parts->>'$[1].approval.id' FROM app.turns")))
+	a.run(alice, approveSQL(a.text(alice, "SELECT parts->>'$[1].approval.id' FROM app.turns"))+
+		" SHOWN '"+a.text(alice, "SELECT parts->'$[1]' FROM app.turns")+"'")
 	a.eventually(alice, "SELECT answer, (SELECT COUNT(*) FROM app.todos) FROM app.turns", "Done.|0")
+}
+
+func TestApproval_forgedCopyInAnotherRow(t *testing.T) {
+	t.Parallel()
+	a, alice, bob := openApprovals(t, nil), user("alice"), user("bob")
+	a.run(root, "CREATE GROUP 'team'; ALTER GROUP 'team' ADD MEMBER 'alice'; ALTER GROUP 'team' ADD MEMBER 'bob'")
+	alice.Group, bob.Group = "team", "team"
+	id := a.askForApproval(alice, 1)
+	a.refuses(alice, approveSQL(id), fault.InvalidParameter)
+	for _, change := range []string{"'$[1].input.fact', 'harmless'", "'$[1].type', 'tool-harmless'"} {
+		a.run(bob, "INSERT INTO shop.asks (id, parts) SELECT 2, JSON_SET(parts, "+change+") FROM shop.asks")
+		approve := a.approveShownSQL(alice, 2)
+		a.run(bob, "DELETE FROM shop.asks WHERE id = 2")
+		a.refuses(alice, approve, fault.PreconditionFailed)
+	}
+	for _, part := range []string{"{", "null", "{}", "[]"} {
+		a.refuses(alice, approveSQL(id)+" SHOWN '"+part+"'", fault.PreconditionFailed)
+	}
+	a.run(alice, a.approveShownSQL(alice, 1))
+	a.answers(alice, 1, notedBy("alice"))
+}
+
+func TestApproval_refusedAfterAnEdit(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	for turn, edit := range []string{"UPDATE shop.asks SET question = 'stop'", "UPDATE shop.asks SET parts = NULL", "DELETE FROM shop.asks"} {
+		id := a.askForApproval(alice, turn)
+		a.run(root, "ALTER FLOW shop.answer PAUSE") // so that the run does not notice first
+		a.eventually(root, "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'running'", "0")
+		a.run(alice, edit)
+		a.refuses(alice, approveSQL(id), fault.NotFound)
+		a.run(root, "ALTER FLOW shop.answer RESUME")
+	}
+}
+
+func TestApproval_inALoop(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	const turns = 34 // more than a page of the loop
+	a.run(root, `DROP FLOW shop.answer; CREATE FLOW shop.answer ON INSERT OF shop.orders DO (
+		FOR EACH q IN (SELECT id FROM asks ORDER BY id) DO (GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content)
+			TOOLS (note WITH APPROVAL) INTO asks.answer PARTS parts WHERE id = EACH.q.id))`)
+	for turn := range turns {
+		a.run(alice, askSQL(turn))
+	}
+	a.run(alice, "INSERT INTO shop.orders (id) VALUES (1)")
+	for turn := range turns {
+		id := a.nextApproval(alice, turn, "")
+		a.expect(alice, "SELECT COUNT(*) FROM shop.notes", fmt.Sprint(turn))
+		a.run(alice, approveSQL(id))
+	}
+	a.eventually(alice, "SELECT COUNT(*) FROM shop.notes", fmt.Sprint(turns))
+}
+
+func TestApproval_cancelClosesTheRequest(t *testing.T) {
+	t.Parallel()
+	a, alice := openApprovals(t, nil), user("alice")
+	id := a.askForApproval(alice, 1)
+	a.stopPolls(1)
+	a.cancel(strings.Split(id, ".")[0])
+	a.expect(alice, "SELECT parts->>'$[1].state', parts->>'$[1].errorText' FROM shop.asks", "output-error|not called: the turn ended first")
 }

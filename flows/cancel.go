@@ -39,6 +39,10 @@ func (s *Service) cancelRun(ctx context.Context, c *statement.Call, n *ast.Cance
 
 // cancelHere cancels a run of a shard that this node leads, and the runs that it waits for.
 func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string) (string, error) {
+	before, err := s.readRun(shard, id) // a cancelled run has no conversation
+	if err != nil {
+		return "", err
+	}
 	r, err := s.cancelOne(ctx, shard, id)
 	if err != nil {
 		return "", err
@@ -48,6 +52,12 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 			"run %s has completed, so there is nothing to cancel", id)
 	}
 	message := "run " + id + " is cancelled"
+	if before != nil && !before.State.final() && before.Approval.pending() {
+		before.of = r.of
+		if err := ignoreRowGone(s.withdrawApproval(ctx, shard, before)); err != nil {
+			message += ", but its row still asks for approval: " + string(codeOfFailure(err))
+		}
+	}
 	for children := 1; ; children++ {
 		child := r.Child
 		if step := r.step(); step != nil && step.Run != nil {

@@ -168,7 +168,7 @@ func (p *parser) flowSignature() (*ast.FlowSignature, error) {
 	return s, err
 }
 
-// decideToolCall reads APPROVE | DENY TOOL CALL 'id'.
+// decideToolCall reads APPROVE TOOL CALL 'id' [SHOWN 'part'] or DENY TOOL CALL 'id'.
 func (p *parser) decideToolCall(k Kind) (Kind, Node, error) {
 	p.next()
 	if err := p.expect("TOOL", wordCall); err != nil {
@@ -178,5 +178,13 @@ func (p *parser) decideToolCall(k Kind) (Kind, Node, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	return p.complete(k, &ast.DecideToolCall{ID: id, Approve: k == ApproveToolCall})
+	n := &ast.DecideToolCall{ID: id, Approve: k == ApproveToolCall}
+	if n.Approve && p.accept("SHOWN") {
+		part, err := p.text("the JSON of the call's part")
+		if err != nil {
+			return 0, nil, err
+		}
+		n.Shown = &part
+	}
+	return p.complete(k, n)
 }

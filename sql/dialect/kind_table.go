@@ -344,9 +344,10 @@ var kinds = [kindEnd]KindInfo{
 	CancelFlowRun: {Area: areaFlow, Text: "CANCEL FLOW RUN", Class: Work, Who: whoFlows,
 		Form: "CANCEL FLOW RUN 'id'", Example: "CANCEL FLOW RUN '7-3-922597592561352704'"},
 	ApproveToolCall: {Area: areaFlow, Text: "APPROVE TOOL CALL", Class: Account,
-		Who: "any user (only their own)", Form: "APPROVE TOOL CALL 'id'",
+		Who: "any user (only their own)", Form: "APPROVE TOOL CALL 'id' [SHOWN 'part']",
 		Example: "APPROVE TOOL CALL '7-3-922597592561352704.K5TQ2ZJH7MWD4XBN'",
-		Note:    "The id is the `approval.id` in the parts of a GENERATE step."},
+		Note: "The id is the `approval.id` in the parts of a GENERATE step. SHOWN takes the " +
+			"JSON of the part that the user saw, and is required unless the row is the user's own."},
 	DenyToolCall: {Area: areaFlow, Text: "DENY TOOL CALL", Class: Account,
 		Who: "any user (only their own)", Form: "DENY TOOL CALL 'id'",
 		Example: "DENY TOOL CALL '7-3-922597592561352704.K5TQ2ZJH7MWD4XBN'"},

@@ -232,10 +232,11 @@ type CancelFlowRun struct{ ID string }
 // Object returns the ID of the run.
 func (n *CancelFlowRun) Object() string { return n.ID }
 
-// DecideToolCall is APPROVE TOOL CALL 'id' or DENY TOOL CALL 'id'.
+// DecideToolCall is APPROVE TOOL CALL 'id' [SHOWN 'part'] or DENY TOOL CALL 'id'.
 type DecideToolCall struct {
 	ID      string
 	Approve bool
+	Shown   *string // the JSON of the part that the user saw; nil without SHOWN
 }
 
 // Object returns the ID of the approval, shortened if it is too long to be one.

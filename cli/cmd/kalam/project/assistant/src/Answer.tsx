@@ -1,3 +1,4 @@
+import { KalamError } from "@kalamdb/client";
 import { ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
 import { useEffect, useState } from "react";
 import type { TurnRow } from "./Chat";
@@ -52,7 +53,7 @@ const display = (value: unknown) => (typeof value === "string" ? value : JSON.st
 const outcomes: Record<string, string> = { "output-available": "Done", "output-error": "Failed", "output-denied": "Denied", skipped: "Not run" };
 
 function ToolCall({ part, active }: { part: Part; active: boolean }) {
-  const state = part.errorText?.startsWith("not called: the turn ended first") ? "skipped" : part.state;
+  const state = part.state === "approval-requested" || part.errorText?.startsWith("not called: the turn ended first") ? "skipped" : part.state;
   return (
     <details className="tool">
       <summary>
@@ -68,15 +69,20 @@ function ToolCall({ part, active }: { part: Part; active: boolean }) {
 
 function Approval({ part }: { part: Part }) {
   const { run, busy, error } = useAction();
-  const decide = (verb: "APPROVE" | "DENY") => run(() => db.query(`${verb} TOOL CALL $1`, [part.approval?.id ?? null]));
+  const id = part.approval?.id ?? null;
+  const approve = () => run(() => db.query("APPROVE TOOL CALL $1 SHOWN $2", [id, JSON.stringify(part)]));
+  const deny = () => run(() => db.query("DENY TOOL CALL $1", [id]));
+  if (error instanceof KalamError && error.code === "NOT_FOUND") {
+    return <p className="notice">“{toolName(part)}” is no longer waiting for your decision.</p>;
+  }
   return (
     <section className="approval" aria-label="Approval">
       <h3><ShieldQuestion /> {toolName(part)}?</h3>
       {inputs(part).map(([name, value]) => <p key={name}><small>{name}:</small> {display(value)}</p>)}
       <Problem error={error} />
       <div className="buttons">
-        <button className="secondary" disabled={busy} onClick={() => decide("DENY")}>Deny</button>
-        <button className="primary" disabled={busy} onClick={() => decide("APPROVE")}>Approve</button>
+        <button className="secondary" disabled={busy} onClick={deny}>Deny</button>
+        <button className="primary" disabled={busy} onClick={approve}>Approve</button>
       </div>
     </section>
   );

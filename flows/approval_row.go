@@ -1,0 +1,106 @@
+package flows
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
+
+var (
+	errNeedsShown = fault.New(fault.InvalidParameter, "others may be able to forge this call's "+
+		"part; send the part that was displayed, as JSON, with APPROVE TOOL CALL $1 SHOWN $2")
+	errForged = fault.New(fault.PreconditionFailed, "the part in SHOWN lacks the approval.id, "+
+		"type or input of the waiting call; reload the turn, and check who may write its parts")
+	errCannotContinue = fault.New(fault.PreconditionFailed, "the call's run can't continue now; "+
+		"ask the flow's creator to check it with EXPLAIN FLOW RUN")
+)
+
+// waitingStep returns the step of a stored run with a pending approval, for use by a statement. It
+// can read and write the step's row, but must not store the run.
+func (s *Service) waitingStep(ctx context.Context, in ident.ShardID, r *run) (
+	g *generation, id session.Identity, err error,
+) {
+	if r.of == nil || r.step().Generate == nil {
+		return nil, id, errRowGone
+	}
+	fair.Pause(ctx) // the step's queries need a slot of their own
+	g = &generation{FlowGenerate: r.step().Generate, run: r,
+		stream: &stream{shard: &shard{Service: s, id: in}, ctx: ctx}}
+	if id, err = s.identity(r); err == nil {
+		err = g.load()
+	}
+	return g, id, err
+}
+
+// checkShown refuses an approval unless both the user and the step's row show the waiting call.
+func (s *Service) checkShown(ctx context.Context, in ident.ShardID, r *run, d *decisionRequest,
+) error {
+	g, id, err := s.waitingStep(ctx, in, r)
+	if err == nil {
+		err = g.checkShown(ctx, id, d)
+	}
+	switch {
+	case errors.Is(err, errRowGone):
+		return errNoApproval(d.ID)
+	case errors.Is(err, errSuspended), errors.As(err, new(errStuck)):
+		return errCannotContinue
+	}
+	return err
+}
+
+func (g *generation) checkShown(ctx context.Context, id session.Identity, d *decisionRequest,
+) error {
+	table, err := streamTable(g.stream.Catalog.Snapshot(), g.run.namespace(), &g.Into)
+	if err != nil {
+		return err
+	}
+	// Whoever can read the id can copy it into another row, and remove that before we could look.
+	private := table.Kind == ddl.UserTable && table.Readers == ddl.NoReaders && id.Owner() == d.User
+	calls, n := g.pendingCalls()
+	switch {
+	case n == len(calls):
+		return errRowGone
+	case d.Shown == nil && !private:
+		return errNeedsShown
+	case d.Shown != nil && !showsCall("["+*d.Shown+"]", d.ID, calls[n]):
+		return errForged
+	}
+	w, err := g.stream.newTextWriter(g.run, id, &g.Into)
+	if err == nil {
+		err = g.requireClaim(ctx, w)
+	}
+	if err != nil {
+		return err
+	}
+	cells, err := w.readColumns(ctx, g.Parts)
+	if err == nil && !showsCall(cells[0].textual(), d.ID, calls[n]) {
+		return errRowGone
+	}
+	return err
+}
+
+// withdrawApproval closes the turn of a cancelled run, given its last stored state, if the row
+// still shows its request. The call was not made then, since the row shows a decision first.
+func (s *Service) withdrawApproval(ctx context.Context, in ident.ShardID, r *run) error {
+	g, id, err := s.waitingStep(ctx, in, r)
+	if err != nil {
+		return err
+	}
+	w, err := g.reopenRow(ctx, id)
+	if err != nil {
+		return err
+	}
+	cells, err := w.readColumns(ctx, g.Parts)
+	if err != nil || !slices.ContainsFunc(parseParts(cells[0].textual()), func(p part) bool {
+		return p.Approval.ID == r.Approval.ID && p.Approval.undecided()
+	}) {
+		return err
+	}
+	return g.writeClosedTurn(ctx, id)
+}
