@@ -98,7 +98,8 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 		of = c.Table
 		e, rows, err = p.eventOf(c)
 	}
-	if err != nil || !ok || v.skipsUndo(&e) || v.isAnswered(&e) {
+	f.noteImport(v, of, &e)
+	if err != nil || !ok || v.skipsOldRow(&e) || v.isAnswered(&e) {
 		return nil, err
 	}
 	r := f.run(runID(f, t.origin(e.Seq), e.Seq), e)
@@ -172,7 +173,7 @@ func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error
 	return e, rows, cmp.Or(err, ofNew, ofOld)
 }
 
-// depthAt returns how many flows have led to a change.
+// depthAt returns how many flows have led to a change, or the negative mark of an import.
 func (p *events) depthAt(seq clock.Seq) (int, error) {
 	if p.restored != nil {
 		return p.restored.depth, nil

@@ -177,8 +177,11 @@ func TestGenerate_importCallsNoTools(t *testing.T) {
 	a.run(alice, "DELETE FROM shop.asks")
 	a.run(root, answerFlow(withNote+" ON ERROR CONTINUE"))
 	a.run(alice, "IMPORT USER DATA FROM '"+export[0].Str()+"'")
-	a.answers(alice, 1, "|error 0 0 0 PERMISSION_DENIED")
-	a.expect(alice, "SELECT COUNT(*) FROM shop.notes", "0")
+	a.eventually(alice, "SELECT id FROM shop.asks", "1")
+	a.run(alice, askSQL(2)) // an owner's runs are in order
+	a.answers(alice, 2, notedBy("alice"))
+	a.expect(alice, "SELECT id FROM shop.asks WHERE outcome IS NULL", "1")
+	a.expect(alice, "SELECT COUNT(*) FROM shop.notes", "1")
 }
 
 func TestGenerate_lostRightsHold(t *testing.T) {

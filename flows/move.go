@@ -93,9 +93,9 @@ func (t *stream) passFinished(r *run) bool {
 func (r *run) moveTo(v *Version, source *ddl.Table) error {
 	begun := r.Step > 0 || len(r.Steps) > 0
 	switch {
-	case v.skipsUndo(&r.Event):
-		return errors.New("it was triggered by UNDO CHANGES, for which a flow with GENERATE or STREAM " +
-			"does not run; retry it without CURRENT VERSION, or cancel it")
+	case v.skipsOldRow(&r.Event):
+		return errors.New("it was triggered by UNDO CHANGES or an import, for which a flow with " +
+			"GENERATE or STREAM does not run; retry it without CURRENT VERSION, or cancel it")
 	case r.Round != nil || r.isRound() && v.Each == nil ||
 		begun && r.Event.Owner == "" && v.Each != nil:
 		return errors.New("a round can't change its version once it has begun, and a run can't " +

@@ -84,7 +84,7 @@ func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.
 	switch {
 	case err != nil:
 		return nil, err
-	case child == nil && f.skipsUndo(&r.Event):
+	case child == nil && f.skipsOldRow(&r.Event):
 		return record{}, nil
 	case child == nil:
 		err = t.startChild(ctx, r, id, f, n.Args)
@@ -151,7 +151,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 func (t *stream) newChild(r *run, f *Flow, id string) *run {
 	child := f.run(id, event{Seq: r.Event.Seq, Owner: r.Event.Owner,
 		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted,
-		Undo: r.Event.Undo})
+		Undo: r.Event.Undo, Imported: r.Event.Imported})
 	child.Parent, child.Erased = r.ID, r.Erased
 	return child
 }

@@ -36,9 +36,9 @@ func (e *event) setOrigin(o *row.Origin) {
 	}
 }
 
-// skipsUndo reports whether e comes from an undo, and the version has GENERATE or STREAM.
-func (v *Version) skipsUndo(e *event) bool {
-	return e.Undo && slices.ContainsFunc(v.Steps, func(step ast.FlowStep) bool {
+// skipsOldRow reports whether e comes from an undo or import, and v has GENERATE or STREAM.
+func (v *Version) skipsOldRow(e *event) bool {
+	return (e.Undo || e.Imported) && slices.ContainsFunc(v.Steps, func(step ast.FlowStep) bool {
 		target, _ := streamOf(&step)
 		return target != nil
 	})

@@ -22,6 +22,8 @@ type event struct {
 	About  record        `json:"about,omitempty"` // of an action or RUN FLOW, or a change's label
 	Undo   bool          `json:"undo,omitempty"`  // see undo.go
 	Depth  int           `json:"depth,omitempty"` // see depth.go
+	// Imported is set if the change brings a row that has been answered; see noteImport.
+	Imported bool `json:"imported,omitempty"`
 	// Adopted is set by a restore that gave the run to a group created after Seq: the group's start.
 	Adopted clock.Seq `json:"adopted,omitempty"`
 

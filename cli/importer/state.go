@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 )
 
 // stateVersion is that of the file. Version 1 has the same fields, but its program split a refused
@@ -44,7 +45,8 @@ type state struct {
 
 // loadState returns the state of an earlier run that did not come to its end, or a new one.
 func loadState(o *Options, table string) (*state, error) {
-	fresh := &state{Version: stateVersion, ID: rand.Text(), Table: table, path: o.State}
+	fresh := &state{Version: stateVersion, ID: importmark.RequestPrefix + rand.Text(), Table: table,
+		path: o.State}
 	if o.From > 0 {
 		fresh.Rows = o.From - 1
 		return fresh, nil

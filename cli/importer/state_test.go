@@ -38,3 +38,9 @@ func TestState_refusesToResumeWhenRowsCouldDouble(t *testing.T) {
 		}
 	}
 }
+
+func TestState_marksItsRequestsAsAnImport(t *testing.T) {
+	if s, err := loadState(&Options{}, "7"); err != nil || !strings.HasPrefix(s.ID, "kalam-import-") {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}

@@ -226,7 +226,7 @@ func (s *runSet) pendingRun(f *pendingFlow, c *feed.Change, in ident.ShardID) (*
 	if o.hides(c) {
 		return nil, nil
 	}
-	text, err := f.build(c, o.Shard, max(o.Depth, 0), o.Writer, o.Payer)
+	text, err := f.build(c, o.Shard, o.Depth, o.Writer, o.Payer)
 	if text == nil || err != nil {
 		return nil, err
 	}

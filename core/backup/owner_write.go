@@ -3,13 +3,16 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -157,7 +160,7 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 	defer cancel()
 	out, err := b.propose(ctx,
-		&command.Command{Shard: b.shard, Clock: b.Clock.Now(), Writes: b.writes})
+		&command.Command{Shard: b.shard, Clock: b.Clock.Now(), Writes: b.writes, Request: b.mark()})
 	if err == nil && out.Err != nil && !out.Stale {
 		return b.keyRefusal(&b.writes[out.Refused], out.Err)
 	}
@@ -169,4 +172,16 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 		b.written, b.deleted = b.written+b.puts, b.deleted+b.deletes
 	}
 	return err
+}
+
+// mark returns a request whose record tells flows that the rows are restored; see commit.DepthAt.
+func (b *commandBuilder) mark() *command.Request {
+	changes := 0
+	for i := range b.writes {
+		if command.ChangesRow(b.writes[i].Op) {
+			changes++
+		}
+	}
+	return &command.Request{ID: "system\x00\x00\x00" + rand.Text(),
+		Result: fmt.Appendf(nil, `{"depth":%d,"changes":%d}`, importmark.Owner, changes)}
 }

@@ -2,7 +2,9 @@ package commit
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -27,11 +29,24 @@ func (r *Request) origin(c *command.Command) origin {
 	return origin{r.Depth, changes(c.Writes), r.cause}
 }
 
+// forNextShard returns the request for a transaction's next command, if that needs the depth.
+func (r *Request) forNextShard() *Request {
+	if r.Depth == 0 {
+		return nil
+	}
+	caller, _, _ := strings.Cut(r.id, "\x00") // as in withCause
+	return &Request{id: caller + "\x00\x00\x00" + rand.Text(), Depth: r.Depth}
+}
+
 // DepthAt returns how many flows, one after another, led to the change that a shard has at seq.
-// It is 0 for a client's change, and for one whose request is no longer remembered.
+// It is 0 for a client's change, and for one whose request is no longer remembered. It is
+// less than AliasDepth for an imported row.
 func DepthAt(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
 	o, err := recordedOrigin(v, shard, seq)
-	return max(o.Depth, 0), err
+	if o.Depth == AliasDepth {
+		return 0, err
+	}
+	return o.Depth, err
 }
 
 // AliasDepth is the Depth of a request with which the server replaces an author by an alias.

@@ -329,7 +329,7 @@ func (tx *Transaction) record(cs []*command.Command, request *Request) error {
 		if err != nil {
 			return fault.Wrap(fault.Internal, err, "record the outcome of a transaction")
 		}
-		c.Request, request = request.with(recorded), nil
+		c.Request, request = request.with(recorded), request.forNextShard()
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -14,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -34,8 +36,18 @@ func (r *run) request() (*commit.Request, error) {
 	}
 	buf = append(buf, r.id.Group...)
 	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
-	request.Depth, request.Numbered = r.req.Depth, r.numbered()
+	request.Depth, request.Numbered = cmp.Or(r.req.Depth, r.importDepth()), r.numbered()
 	return request, nil
+}
+
+// importDepth returns the mark of a request of kalam import, or 0. Users who may not import their
+// data can't bypass a flow in this way either.
+func (r *run) importDepth() int {
+	if strings.HasPrefix(r.req.RequestID, importmark.RequestPrefix) &&
+		r.x.Deny.Check(r.id.Role, dialect.ImportUserData, nil) == nil {
+		return importmark.File
+	}
+	return 0
 }
 
 // writer returns the user who has sent the statement, or for whom a back end has. It is "" for a
@@ -79,7 +91,7 @@ func (r *run) commitRequest(number int) *commit.Request {
 	request := commit.NewRequest(
 		r.recordID(r.req.As, number),
 		fmt.Appendf(nil, "%s\x00%s%s", r.req.Namespace, r.req.Text(), r.req.Group))
-	request.Numbered = r.numbered()
+	request.Depth, request.Numbered = r.importDepth(), r.numbered()
 	return request
 }
 

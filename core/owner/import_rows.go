@@ -3,6 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/segment"
 )
@@ -333,7 +335,8 @@ func (m *tableImport) insert(ctx context.Context) error {
 func (m *tableImport) insertMissing(ctx context.Context, rows [][]value.Value) error {
 	for len(rows) > 0 {
 		q := m.insertOf(rows)
-		req := exec.Request{SQL: q.SQL, Params: q.Params, SkipForeignKeys: m.cyclic}
+		req := exec.Request{SQL: q.SQL, Params: q.Params, SkipForeignKeys: m.cyclic,
+			RequestID: rand.Text(), Depth: importmark.Owner}
 		refusal := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 		if !fault.Is(refusal, fault.DuplicateKey) {
 			return refusal

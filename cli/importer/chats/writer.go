@@ -2,6 +2,7 @@ package chats
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -19,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 )
 
 // Bounds of one INSERT.
@@ -114,7 +116,8 @@ func (w *writer) belongs() error {
 }
 
 func (w *writer) query(group, sql string, params ...any) (*client.Result, error) {
-	return w.do(client.Request{SQL: sql, Params: params, Group: group})
+	return w.do(client.Request{SQL: sql, Params: params, Group: group,
+		RequestID: importmark.RequestPrefix + rand.Text()})
 }
 
 func (w *writer) do(r client.Request) (*client.Result, error) {

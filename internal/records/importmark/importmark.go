@@ -1,0 +1,13 @@
+// Package importmark defines how the record of a request says that its rows were imported, so that
+// flows don't answer them again. The marks are stored as negative depths, which release 0.4 reads
+// as 0; see docs/format/flows.md. It has no state and starts no goroutines.
+package importmark
+
+const (
+	// Owner is the depth of an import, copy or restore of all of an owner's rows.
+	Owner = -2
+	// File is the depth of an import into one table.
+	File = -3
+	// RequestPrefix begins the id of a request that asks for the depth File.
+	RequestPrefix = "kalam-import-"
+)
