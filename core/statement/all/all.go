@@ -213,7 +213,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		Signup: p.Signup,
 		Quota:  p.Quotas.Groups, Joining: p.Joining,
 	}
-	return []statement.Table{
+	return retryGuard{p, changes}.protect([]statement.Table{
 		changes.WithTemporary(changes.WithViews(changes.Statements())),
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
@@ -253,7 +253,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		changes.WithDumpWarning(show.WithMySQL(show.Statements(p.Listing), p.SQL)),
 		storages.WithBackupWarnings(storages.Statements(p.Storages, changes), p.Backups),
 		topics.CheckedStatements(p.topics, p.Auth),
-	}
+	})
 }
 
 // followFlows has flows and topics be read again that a change of the schema has dropped.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -63,7 +64,7 @@ func (s *steps) truncate(ctx context.Context, t *ddl.Table) error {
 		return err
 	}
 	next := t.WithID(id)
-	err = s.restate(ctx, t, func(stored *ddl.Table) {
+	err = s.restate(applied.Mark(ctx), t, func(stored *ddl.Table) {
 		stored.ID, stored.Successor, stored.Former = id, 0, t.ID
 		stored.CounterStart = 0
 		next = stored
