@@ -3,9 +3,12 @@ package auth
 import (
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -53,4 +56,31 @@ func (s *Service) parseRestored(text, typ string) (*claims, ident.UserID, *guest
 		}
 	}
 	return nil, "", nil, errToken
+}
+
+var errAwaitsRestore = fault.New(fault.IssuerUnavailable, "this login is from a database that has "+
+	"not been restored here with its secret; try again later, or if there will be no restore, "+
+	"have the operator set auth.restore_wait to 0s")
+
+// refuseUnknown returns the error for a refresh token whose key or account is unknown. A client
+// discards an invalid token, and a guest has nothing else, so the error is a temporary one while a
+// restore can still bring both back. The unverified claims only choose between the two errors.
+func (s *Service) refuseUnknown(token string) error {
+	source, ok := s.accounts.(interface {
+		AwaitsRestore(ident.UserID) (bool, error)
+	})
+	var c claims
+	_, _, malformed := jwt.NewParser().ParseUnverified(token, &c)
+	id := ident.UserID(c.Subject)
+	if !ok || malformed != nil || c.Type != typRefresh || !principal.IsGenerated(id) ||
+		c.ExpiresAt == nil || s.opts.Now().After(c.ExpiresAt.Time) {
+		return errToken
+	}
+	switch awaits, err := source.AwaitsRestore(id); {
+	case err != nil:
+		return err
+	case awaits:
+		return errAwaitsRestore
+	}
+	return errToken
 }

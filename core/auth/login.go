@@ -220,11 +220,14 @@ func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 	if err == error(errToken) {
 		c, id, restoredKey, err = s.parseRestored(token, typRefresh)
 	}
+	if err == error(errToken) {
+		err = s.refuseUnknown(token)
+	}
 	if err != nil {
 		return Tokens{}, err
 	}
 	var account *ddl.User
-	refused := error(errToken) // where there is no account
+	var refused error
 	next := c.Refresh
 	err = s.change(ctx, id, func(u *ddl.User, seq clock.Seq) (changed bool) {
 		account = u
@@ -240,6 +243,9 @@ func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 		}
 		return refused == nil && s.markSeen(u) || changed
 	})
+	if account == nil {
+		refused = s.refuseUnknown(token)
+	}
 	if err == nil {
 		err = refused
 	}

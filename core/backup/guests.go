@@ -107,6 +107,11 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	if err := errors.Join(err, upgradeErr); err != nil {
 		return err
 	}
+	if upgraded {
+		if err := ring.MarkRestored(ctx); err != nil {
+			return err
+		}
+	}
 	if hasGuests, err := r.limitToBackup(keys); !hasGuests || err != nil {
 		return err
 	}
@@ -122,7 +127,8 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	case drill.On():
 		reason = "server.drill is on"
 	case r.w.Params[paramEmpty] == "":
-		reason = "this server already had a namespace, or an account other than root and guests"
+		reason = "this server already had a namespace, or an account other than root and guests " +
+			"(or restore again, into an empty data directory)"
 	case !upgraded:
 		reason = "CLUSTER UPGRADE has not run"
 	default:

@@ -200,3 +200,49 @@ func TestRestore_inDrill(t *testing.T) {
 		t.Errorf("the drill changed\n%s\nto\n%s", before, files())
 	}
 }
+
+func TestRestore_guestsWhoComeEarlyKeepTheirTokens(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		key, secret string
+		after       fault.Code
+	}{
+		"the backup has the secret":   {key: testKey},
+		"the server has the secret":   {secret: lostSecret},
+		"the secret is still missing": {after: fault.IssuerUnavailable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			safe := t.TempDir()
+			old := start(t, safe, withGuests(c.key, lostSecret))
+			guest, dropped := old.newGuest(), old.newGuest()
+			old.run(root, fmt.Sprintf("CREATE NAMESPACE app; DROP USER '%s'", dropped.User.ID))
+			old.job(backUpAll)
+			tooNew := old.newGuest()
+			want := func(s *server, who auth.Tokens, code fault.Code) {
+				t.Helper()
+				_, err := s.Auth().Refresh(t.Context(), who.RefreshToken)
+				if code == "" && err != nil || code != "" && !fault.Is(err, code) {
+					t.Errorf("got %v, want %q", err, code)
+				}
+			}
+			o := withGuests(c.key, c.secret)
+			want(start(t, safe, o), guest, fault.InvalidCredentials)
+
+			o.Signup.RestoreWait = time.Hour
+			s := start(t, safe, o)
+			s.run(root, "CREATE NAMESPACE app") // a migration that ran too early
+			want(s, guest, fault.IssuerUnavailable)
+			s.run(root, "DROP NAMESPACE app")
+			s.job(restoreEverything)
+			want(s, guest, c.after)
+			want(s, dropped, fault.InvalidCredentials)
+			want(s, tooNew, fault.InvalidCredentials)
+
+			now, move := enginetest.Clock(time.Now())
+			o.Now = now
+			neverRestored := start(t, safe, o)
+			move(2 * time.Hour)
+			want(neverRestored, guest, fault.InvalidCredentials)
+		})
+	}
+}

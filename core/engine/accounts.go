@@ -72,6 +72,9 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 	}
 	e.guestKeys = &guestkeys.Ring{Tables: e.tables, RefreshTTL: o.RefreshTTL, Now: o.Now,
 		HasGuests: func(ctx context.Context) (bool, error) { return signup.HasGuests(ctx, e.signup) }}
+	if o.Signup.Guests {
+		e.guestKeys.Wait = o.Signup.RestoreWait
+	}
 	for _, own := range append([]string{secret}, o.FormerJWTSecrets...) {
 		e.guestKeys.Own = append(e.guestKeys.Own, []byte(own))
 	}
@@ -84,11 +87,17 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 // RestoredKeys returns the signing secrets of the databases that this one was restored from.
 func (a loginAccounts) RestoredKeys() ([]guestkeys.Key, error) { return a.e.guestKeys.Restored() }
 
+// AwaitsRestore reports whether a restore may still make a guest's tokens valid.
+func (a loginAccounts) AwaitsRestore(id ident.UserID) (bool, error) {
+	return a.e.guestKeys.Awaits(id)
+}
+
 // SignupOptions is the type of Options.Signup. Its fields are:
 //
 //   - Enabled lets anyone create an account with the role user.
 //   - Guests lets anyone create an account without credentials, up to MaxGuests (100,000) of
 //     them. Each expires after an absence of GuestTTL (30 days).
+//   - RestoreWait is how long a new database tells the guests of another one to try again later.
 //   - EmailCodes lets anyone sign in, or create an account, with a mailed code.
 //   - PerHour limits the sign-ups, and the requests for mail, of one client address; 30 by default.
 //   - SendMail delivers verification and reset mails; nil disables them.

@@ -24,6 +24,8 @@ type Signup struct {
 	MaxGuests  int
 	EmailCodes bool
 	OnSignIn   string
+
+	restoreWait time.Duration
 }
 
 // Mail configures the mails for email verification and password reset.
@@ -47,6 +49,11 @@ var signupSettings = []Setting{
 		Doc: "Time without a refresh after which a guest is removed with all its data. A guest " +
 			"never expires while one of its tokens is valid; see auth.refresh_ttl.",
 		field: func(c *Config) any { return &c.Signup.GuestTTL }},
+	{Section: "auth", Key: "restore_wait", Default: "168h",
+		Doc: "How long a new database tells the guests of another one to try again later, so that " +
+			"they keep their logins until it is restored. With 0s, and in development, they are " +
+			"signed out.",
+		field: func(c *Config) any { return &c.Signup.restoreWait }},
 	{Section: "auth", Key: "max_guests", Default: "100000", Min: 1,
 		Doc:   "Maximum number of guests in the database. Further ones are refused.",
 		field: func(c *Config) any { return &c.Signup.MaxGuests }},

@@ -56,3 +56,21 @@ func TestGuests_Requests(t *testing.T) {
 	postAuth(t, s, wire.PathCodeConfirm, confirm, 200, benID, ben)
 	postAuth(t, s, wire.PathCodeConfirm, confirm, 401, "already used")
 }
+
+func TestGuests_WaitForARestore(t *testing.T) {
+	t.Parallel()
+	config := func(more ...string) app.Options {
+		return app.Options{Config: servertest.Config(t, append(more, "KALAMDB_AUTH_GUESTS=true")...)}
+	}
+	var login wire.TokenResponse
+	_, answer := servertest.StartWith(t, config()).Do(t, http.MethodPost, wire.PathGuest, nil)
+	if err := json.Unmarshal(answer, &login); err != nil {
+		t.Fatal(err)
+	}
+	body, dev := `{"refresh_token":"`+login.RefreshToken+`"}`, config()
+	dev.Dev = true
+	postAuth(t, servertest.StartWith(t, config()), wire.PathRefresh, body, 503, "auth.restore_wait")
+	for _, o := range []app.Options{dev, config("KALAMDB_AUTH_RESTORE_WAIT=0s")} {
+		postAuth(t, servertest.StartWith(t, o), wire.PathRefresh, body, 401, "INVALID_CREDENTIALS")
+	}
+}

@@ -53,7 +53,7 @@ func (d *database) configure(ctx context.Context, port int) error {
 			return fmt.Errorf("read the setting %s: %w", name, err)
 		}
 	}
-	d.env = []string{"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=500ms",
+	d.env = []string{"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=500ms", "KALAMDB_AUTH_RESTORE_WAIT=0s",
 		"KALAMDB_AUTH_ALLOWED_ORIGINS=" + strings.Join(append(origins, "loopback"), ",")}
 	if !exists(publicDir) { // the app has not been built yet
 		d.env = append(d.env, "KALAMDB_SERVER_PUBLIC_DIR=")

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -54,6 +55,8 @@ type Ring struct {
 	RefreshTTL time.Duration
 	Now        func() time.Time
 	HasGuests  func(context.Context) (bool, error)
+	// Wait is how long a new database expects a restore of guests.
+	Wait time.Duration
 }
 
 const documentName = "guest_keys"
@@ -81,6 +84,37 @@ func (r *Ring) Restored() (keys []Key, err error) {
 		}
 	}
 	return nil, nil
+}
+
+// Awaits reports whether a token that this database can't check may still become valid for a guest.
+// That is so while the database is new: before a restore for any missing account, and afterwards
+// for a restored guest, whose secret the operator can still supply.
+func (r *Ring) Awaits(id ident.UserID) (bool, error) {
+	var root, u ddl.User
+	_, err := r.Tables.Get(catalog.KeptUsers, string(names.RootUser), &root)
+	if err != nil || r.Wait == 0 || r.Now().After(root.Created.Add(r.Wait)) {
+		return false, err
+	}
+	// A restore writes the accounts before the document, so they are read in the opposite order.
+	restored, err := r.Tables.Get(table, documentName, new(document))
+	if err != nil {
+		return false, err
+	}
+	if seq, err := r.Tables.Get(catalog.KeptUsers, string(id), &u); err != nil || seq == 0 {
+		return restored == 0, err
+	}
+	// A guest that this database has created has a bad token only if the secret was replaced.
+	fromBackup := u.Created.Before(root.Created) || restored != 0 && u.Created.Before(restored.Time())
+	return u.Guest != nil && u.Deleted == nil && fromBackup, nil
+}
+
+// MarkRestored records for Awaits that a backup's accounts are here, even if its keys are not.
+func (r *Ring) MarkRestored(ctx context.Context) error {
+	seq, err := r.Tables.Get(table, documentName, new(document))
+	if err != nil || seq != 0 || r.Wait == 0 {
+		return err
+	}
+	return r.Restore(ctx, nil, r.Now())
 }
 
 // ForBackup returns all keys that guests may need, and none if there are no guests.

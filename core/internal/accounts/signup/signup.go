@@ -44,6 +44,8 @@ type Options struct {
 	Guests bool
 	// GuestTTL is the time after which a guest who has not been seen expires; 30 days by default.
 	GuestTTL time.Duration
+	// RestoreWait is how long a new database tells the guests of another one to try again later.
+	RestoreWait time.Duration
 	// MaxGuests bounds the number of guests; 100,000 by default.
 	MaxGuests int
 	// EmailCodes lets anyone sign in, or create an account, with a mailed code. It needs SendMail.
