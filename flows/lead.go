@@ -9,6 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -148,6 +150,19 @@ func (sh *shard) claim() error {
 func (sh *shard) leads() bool {
 	node, term := sh.Log.Leader(sh.id)
 	return node == sh.Log.Node() && sh.lease == lease{node, term}
+}
+
+// Run is Host.Run for the statements of steps. It ends the work on the shard if this node is no
+// longer its leader, so the attempt does not count as a failure.
+func (sh *shard) Run(ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
+) error {
+	if err := sh.Wiring.Pauses.CheckLeader(ctx, sh.id, sh.lease.Term); err != nil {
+		if ctx.Err() == nil {
+			sh.abort(err)
+		}
+		return err
+	}
+	return sh.Service.Run(ctx, id, req, sink)
 }
 
 // write commits writes under the lease, and returns the seq of the last one. An error ends the

@@ -25,6 +25,7 @@ const longest = 5 * time.Second
 
 // Pauses has the pauses of one node. It is safe for concurrent use. A nil Pauses never pauses.
 type Pauses struct {
+	log  replica.Log
 	call *remote.Func[request, uint64] // emits the leader's term
 
 	mu   sync.Mutex
@@ -38,7 +39,7 @@ type request struct {
 
 // New returns the Pauses of a node that answers no calls yet.
 func New(nodes *remote.Nodes, log replica.Log) *Pauses {
-	p := &Pauses{byID: make(map[string]chan struct{})}
+	p := &Pauses{log: log, byID: make(map[string]chan struct{})}
 	p.call = remote.New(nodes, "pause flows",
 		func(_ context.Context, s ident.ShardID, r request, emit func(uint64) error) error {
 			if r.End {
@@ -91,6 +92,21 @@ func (p *Pauses) Wait(ctx context.Context) error {
 		case <-ctx.Done():
 			return fault.From(ctx.Err())
 		}
+	}
+	return nil
+}
+
+// CheckLeader fails unless this node still leads a shard in a term. A pause reaches only the
+// present leaders, so a deposed one must not start a step, which no lease would refuse.
+func (p *Pauses) CheckLeader(ctx context.Context, s ident.ShardID, term uint64) error {
+	if p == nil {
+		return nil
+	}
+	if err := p.log.Barrier(ctx, s); err != nil {
+		return err
+	}
+	if leader, now := p.log.Leader(s); leader != p.log.Node() || now != term {
+		return replica.NotLeading(s)
 	}
 	return nil
 }
