@@ -98,7 +98,7 @@ func (b *Backups) startMerge(s *series, t *taking) bool {
 		defer stop()
 		defer t.to.turn.release()
 		defer t.close()
-		t.ctx, t.pace = ctx, b.Tier.Pace(restTimes)
+		t.ctx, t.pace = ctx, incrementPace(b.Tier.Pace)
 		err := s.merge(t, list)
 		switch {
 		case fault.Is(err, fault.Corruption): // the series has a gap, and must start anew

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -47,6 +48,22 @@ type taking struct {
 // restTimes is how many times as long a backup rests as it works while others write.
 const restTimes = 9
 
+// gentleTime is how long an increment or a merge rests restTimes as long as it works.
+const gentleTime = 10 * time.Second
+
+// incrementPace returns a pace that rests only as long as it works once gentleTime has passed. The
+// writes that slow an increment down also make the next one larger, and restores wait for it.
+func incrementPace(newPace func(times int) func(context.Context)) func(context.Context) {
+	gentle, brisk, began := newPace(restTimes), newPace(1), time.Now()
+	return func(ctx context.Context) {
+		if time.Since(began) < gentleTime {
+			gentle(ctx)
+		} else {
+			brisk(ctx)
+		}
+	}
+}
+
 // begin fixes the state that a backup will have. base is nil for a full backup. The caller closes
 // the result.
 func (b *Backups) begin(ctx context.Context, at *place, about About, base *About) (
@@ -78,8 +95,10 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 	if t.erased, err = b.Erasures.List(ctx); err != nil {
 		return nil, err
 	}
-	if t.Kind != Log { // a shipment is small, and must not fall behind
+	if base == nil {
 		t.pace = b.Tier.Pace(restTimes)
+	} else if t.Kind != Log { // a shipment is small, and must not fall behind
+		t.pace = incrementPace(b.Tier.Pace)
 	}
 	if err := t.survey(); err != nil {
 		return nil, err
