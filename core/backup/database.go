@@ -40,6 +40,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.restrictCopies(is)
 	r.markCopies(is)
 	if err := r.detachCopies(is); err != nil {
 		return err
@@ -109,6 +110,9 @@ func (r *restoring) fillTables(ctx context.Context, f *filling) error {
 		r.notef("some files were not restored (%d in total), because their content was "+
 			"replaced before it was backed up", f.lost)
 	}
+	if err := r.refuseStrangers(f); err != nil { // a failure would not undo the documents
+		return err
+	}
 	if err := r.documents(ctx); err != nil {
 		return err
 	}
@@ -117,6 +121,9 @@ func (r *restoring) fillTables(ctx context.Context, f *filling) error {
 	}
 	r.noteReusedIDs()
 	if err := r.noteMissingGroups(f); err != nil {
+		return err
+	}
+	if err := r.refuseStrangers(f); err != nil { // those who signed up meanwhile
 		return err
 	}
 	return r.noteNewerAccounts(f)

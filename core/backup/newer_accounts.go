@@ -2,16 +2,78 @@ package backup
 
 import (
 	"errors"
+	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// noteNewerAccounts warns about restored rows whose owner's account is newer than they are. An id
-// without an account is free for sign-up while its rows are gone, so a stranger may have it now.
+// refuseStrangers fails if someone has signed up with the id of a restored owner, which is free
+// while its rows are gone. Once the hidden tables have the rows, sign-up refuses the id itself.
+func (r *restoring) refuseStrangers(f *filling) error {
+	if r.WithDroppedUsers || r.AsTable != "" {
+		return nil
+	}
+	v, err := r.openView(f.ctx, r.allShards()...)
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	signUps, err := r.laterSignUps(v)
+	if err != nil || len(signUps) == 0 {
+		return err
+	}
+	taken := make(map[string]bool) // an account without rows can still be a member of groups
+	if r.Scope == (Scope{}) {
+		_, accounts, err := r.existing(f.ctx, catalog.KeptUsers)
+		if err != nil {
+			return err
+		}
+		for _, id := range accounts {
+			taken[id] = true
+		}
+	}
+	return r.eachAccount(func(u *ddl.User) error {
+		if at, ok := signUps[u.ID]; !ok || at.Before(u.Created) || u.Deleted != nil {
+			return nil
+		}
+		if found, err := f.hasOlderRows(v, u); err != nil || !found && !taken[string(u.ID)] {
+			return err
+		}
+		return fault.New(fault.AlreadyExists, "user %s signed up after the restored moment, and would "+
+			"get the data of an earlier owner; if both are the same person, add WITH DROPPED USERS, and "+
+			"otherwise drop that account or restore into an empty server", u.ID)
+	})
+}
+
+// laterSignUps returns the time of each id's last sign-up after the restored moment.
+func (r *restoring) laterSignUps(v *store.View) (map[ident.UserID]time.Time, error) {
+	times := make(map[ident.UserID]time.Time)
+	err := catalog.KeptAudit.Newest(r.DB, v, "", func(decode func(any) error) error {
+		var e audit.Entry
+		if err := decode(&e); err != nil || e.Kind != "SIGN UP" || e.Outcome != audit.Success {
+			return err
+		}
+		if e.Time.Before(r.as) {
+			return errEnd
+		}
+		if e.Time.After(times[e.Actor]) {
+			times[e.Actor] = e.Time
+		}
+		return nil
+	})
+	if errors.Is(err, errEnd) {
+		err = nil
+	}
+	return times, err
+}
+
+// noteNewerAccounts warns about restored rows whose owner's account is newer than they are.
 func (r *restoring) noteNewerAccounts(f *filling) error {
 	v, err := r.openView(f.ctx, r.allShards()...)
 	if err != nil {
@@ -27,7 +89,7 @@ func (r *restoring) noteNewerAccounts(f *filling) error {
 		if u.Role != ident.RoleUser || u.Deleted != nil || !u.Created.After(r.as) {
 			return nil
 		}
-		found, err := f.hasRowsOf(v, u.ID)
+		found, err := f.hasOlderRows(v, &u)
 		if found {
 			names = append(names, string(u.ID))
 		}
@@ -38,18 +100,21 @@ func (r *restoring) noteNewerAccounts(f *filling) error {
 	return err
 }
 
-// hasRowsOf reports whether any of the filled tables has a row of a user.
-func (f *filling) hasRowsOf(v *store.View, user ident.UserID) (bool, error) {
+// hasOlderRows reports whether a filled table has a row of a user from before their account.
+func (f *filling) hasOlderRows(v *store.View, u *ddl.User) (bool, error) {
 	for _, t := range f.tables {
 		if !t.is.PerUser() || t.is.Kind == ddl.StreamTable {
 			continue
 		}
-		p, err := restoredPartition(v, t.is, t.is.ShardIn(f.DB.Layout(), user))
+		p, err := restoredPartition(v, t.is, t.is.ShardIn(f.DB.Layout(), u.ID))
 		if err != nil {
 			return false, err
 		}
-		rows := f.rowsIn(v, p).Scan(f.ctx, v, user, table.Span{})
-		found := rows.Next()
+		rows := f.rowsIn(v, p).Scan(f.ctx, v, u.ID, table.Span{})
+		found := false
+		for !found && rows.Next() {
+			found = rows.Record().Seq.Time().Before(u.Created)
+		}
 		if err := errors.Join(rows.Err(), rows.Close()); found || err != nil {
 			return found, err
 		}

@@ -4,8 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 func TestRestore_namesNewerAccounts(t *testing.T) {
@@ -22,4 +24,37 @@ func TestRestore_namesNewerAccounts(t *testing.T) {
 	if _, message := s.job("RESTORE NAMESPACE app FROM STORAGE 'safe'"); !strings.HasSuffix(message, "same people: cold, ghost") {
 		t.Error(message)
 	}
+}
+
+func TestRestore_refusesAnIDThatAStrangerTook(t *testing.T) {
+	t.Parallel()
+	safe, o := t.TempDir(), engine.Options{Signup: engine.SignupOptions{Enabled: true}}
+	signUp := func(s *server, id string) {
+		t.Helper()
+		if _, _, err := s.Signup().SignUp(t.Context(), "", id, "plum-Kettle-47", ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := start(t, safe, o)
+	s.run(root, "CREATE USER 'rowless'; CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
+	signUp(s, "early")
+	s.run(user("early"), "INSERT INTO app.t VALUES (1)")
+	s.run(user("ghost"), "INSERT INTO app.t VALUES (1)")
+	s.job(backUpAll)
+
+	fresh := start(t, safe, o)
+	signUp(fresh, "rowless")
+	fresh.wantJob(restoreEverything, "failed", "user rowless signed up")
+	fresh.wantJob(restoreEverything+" WITH DROPPED USERS", "completed")
+
+	s.run(root, "DROP TABLE app.t")
+	testkit.Eventually(t, "the removal of the rows", func() bool { return len(s.Backups().Catalog.Snapshot().All()) == 0 })
+	signUp(s, "ghost")
+	signUp(s, "harmless")
+	const restore = "RESTORE TABLE app.t FROM STORAGE safe"
+	s.wantJob(restore, "failed", "user ghost signed up")
+	s.wantCode(user("ghost"), fault.TableNotFound, "SELECT * FROM app.t")
+	s.job("RESTORE TABLE app.t AS app.copy FROM STORAGE safe")
+	s.run(root, "DROP USER 'ghost'")
+	s.job(restore)
 }

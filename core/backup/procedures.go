@@ -25,7 +25,7 @@ func (p *procedureSet) prepare() error {
 	if err != nil {
 		return err
 	}
-	var renamed, closed, orphans []string
+	var renamed, closed, restricted, orphans []string
 	for _, rec := range docs {
 		var d procedure.Definition
 		if err := catalog.KeptProcedures.Decode(rec, &d); err != nil {
@@ -48,6 +48,11 @@ func (p *procedureSet) prepare() error {
 				func(g string) bool { return g == principal.VisitorGrantee })
 			closed = append(closed, d.FullName())
 		}
+		if changed, err := p.restrictCopy(&d); err != nil {
+			return err
+		} else if changed {
+			restricted = append(restricted, d.FullName())
+		}
 		if d.Namespace = target; p.gone.at(rec.Seq)(d.By) {
 			d.By = ""
 		}
@@ -63,10 +68,30 @@ func (p *procedureSet) prepare() error {
 	p.noteNames("these procedures are not restored under another name, because they refer to the "+
 		"original tables", renamed)
 	p.noteNames("the copies of these procedures have no grant to visitor", closed)
+	p.noteNames("the copies of these procedures have lost grants, because the original has changed "+
+		"or its namespace is STRICT", restricted)
 	p.noteNames("these procedures can't run until they are replaced, because their definer is not a "+
 		"service or dba here", orphans)
 	p.added[catalog.KeptProcedures] = len(p.restored)
 	return nil
+}
+
+// restrictCopy is restrictCopies for a procedure. One that was replaced or dropped keeps no grant,
+// because its old text may lack a check.
+func (p *procedureSet) restrictCopy(d *procedure.Definition) (changed bool, _ error) {
+	n := p.original()
+	if n == nil {
+		return false, nil
+	}
+	var present procedure.Definition
+	if _, err := p.Tables.Get(catalog.KeptProcedures, d.FullName(), &present); err != nil {
+		return false, err
+	}
+	before := len(d.Grants)
+	d.Grants = slices.DeleteFunc(d.Grants, func(g string) bool {
+		return n.Strict || present.Text != d.Text || !slices.Contains(present.Grants, g)
+	})
+	return len(d.Grants) < before, nil
 }
 
 // after returns a schema.Adoption.Also that adds the procedures to the writes of another one.

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/files"
 )
 
 // TestRestore_rules checks that a namespace keeps its rules under another name, and that its policies read its own tables.
@@ -44,4 +45,46 @@ func TestRestore_warnsOfBrokenPolicies(t *testing.T) {
 			t.Errorf("the message is %q", message)
 		}
 	}
+}
+
+func TestRestore_copyGivesUsersNoMoreThanTheOriginal(t *testing.T) {
+	t.Parallel()
+	s, alice := start(t, t.TempDir(), engine.Options{}), user("alice")
+	s.schema()
+	s.run(root, `CREATE TABLE chat.notes (id INT PRIMARY KEY); CREATE VIEW chat.v AS SELECT id FROM chat.notes;
+		CREATE TABLE chat.profiles (id INT PRIMARY KEY) WITH (READERS = 'users')`)
+	for _, name := range []string{"kept", "revoked", "replaced", "dropped"} {
+		s.run(root, "CREATE PROCEDURE chat."+name+"() DO (SELECT id FROM rooms); GRANT EXECUTE ON PROCEDURE chat."+name+" TO user")
+	}
+	s.put("photo", "content")
+	s.job(backUpAll)
+	want := func(ns string, allowed bool, statements ...string) {
+		t.Helper()
+		for _, sql := range statements {
+			if _, err := s.Query(t.Context(), alice, strings.ReplaceAll(sql, "@", ns)); (err == nil) != allowed {
+				t.Errorf("%s in %s: %v", sql, ns, err)
+			}
+		}
+	}
+	kept := []string{"SELECT * FROM @.messages", "SELECT * FROM @.room.messages", "CALL @.kept()"}
+	lost := []string{"SELECT * FROM @.notes", "SELECT * FROM @.v", "SELECT * FROM @.rooms", "SELECT * FROM @.bob.profiles",
+		"CALL @.revoked()", "CALL @.replaced()", "CALL @.dropped()"}
+	want("chat", true, lost...)
+	s.run(root, `DROP VIEW chat.v; REVOKE SELECT ON chat.notes FROM user; RENAME TABLE chat.notes TO chat.drafts;
+		ALTER TABLE chat.rooms SET (ACCESS = 'restricted'); ALTER TABLE chat.profiles SET (READERS = '');
+		REVOKE EXECUTE ON PROCEDURE chat.revoked FROM user; DROP PROCEDURE chat.dropped;
+		CREATE OR REPLACE PROCEDURE chat.replaced() DO (SELECT 1)`)
+	s.job("RESTORE NAMESPACE chat AS old FROM STORAGE safe")
+	want("old", true, kept...)
+	want("old", false, lost...)
+
+	s.run(root, "ALTER NAMESPACE chat STRICT")
+	s.job("RESTORE NAMESPACE chat AS closed FROM STORAGE safe")
+	want("closed", false, append(kept, lost...)...)
+	if _, _, err := s.Files().Open(t.Context(), alice, files.Ref{Namespace: "closed", Path: "photo"}); !fault.Is(err, fault.PermissionDenied) {
+		t.Errorf("a download from the copy: %v", err)
+	}
+	s.run(root, "SELECT * FROM closed.*.messages; GRANT SELECT ON closed.messages TO user")
+	want("closed", true, kept[0])
+	want("chat", true, kept...)
 }
