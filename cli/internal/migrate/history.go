@@ -15,7 +15,12 @@ import (
 // historyTable has a row for each file that was started; see docs/format/migrations.md.
 const historyTable = "kalam_migrate.history"
 
-const createHistory = `CREATE NAMESPACE IF NOT EXISTS kalam_migrate;
+// refuseUploads closes the file table that every namespace has. SELECT stays granted, or every
+// user's export would report the table as withheld.
+const refuseUploads = "REVOKE INSERT, UPDATE, DELETE ON kalam_migrate.user_files " +
+	"FROM user, writer, admin"
+
+const createHistory = `CREATE NAMESPACE IF NOT EXISTS kalam_migrate; ` + refuseUploads + `;
 CREATE SHARED TABLE IF NOT EXISTS ` + historyTable + ` (
   project TEXT, ordinal INT, number BIGINT NOT NULL, file TEXT NOT NULL, state TEXT NOT NULL,
   steps_done INT NOT NULL, checksum TEXT NOT NULL, step_checksum TEXT NOT NULL,

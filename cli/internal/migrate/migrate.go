@@ -105,6 +105,11 @@ func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) 
 			if err := m.check(ctx, files, pending, false); err != nil {
 				return 0, err
 			}
+			// An earlier release may have created the namespace.
+			_, err := m.Client.Exec(ctx, refuseUploads)
+			if err != nil && !fault.Is(err, fault.NamespaceNotFound) {
+				return 0, err
+			}
 			checked = true
 		}
 		if m.guard == nil && len(pending) > 0 {

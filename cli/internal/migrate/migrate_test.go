@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
@@ -166,6 +167,28 @@ func TestMigrator_system(t *testing.T) {
 			t.Parallel()
 			test(t, s)
 		})
+	}
+}
+
+func TestMigrator_refuses_uploads_to_its_namespace_system(t *testing.T) {
+	s := testkit.Start(t)
+	s.Process(t)
+	p := newProject(t, s, "uploads")
+	p.write("1_a.sql", "CREATE NAMESPACE {ns}")
+	testkit.Must(t, s.Root(), "CREATE USER 'ana' WITH PASSWORD $1", blackbox.RootPassword)
+	ana, err := client.New(client.Options{URL: s.URL, User: "ana", Password: blackbox.RootPassword})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ana.Close()
+	files := ana.Files(client.FilesOptions{Namespace: "kalam_migrate"})
+	for _, history := range []string{"new", "existing"} {
+		p.want("", "")
+		_, err := files.Put(t.Context(), history, strings.NewReader("x"), client.PutOptions{})
+		if !fault.Is(err, fault.PermissionDenied) {
+			t.Errorf("%s history: an upload returned %v", history, err)
+		}
+		testkit.Must(t, s.Root(), "GRANT ALL ON kalam_migrate.user_files TO user")
 	}
 }
 
