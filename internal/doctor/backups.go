@@ -23,7 +23,6 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if err != nil {
 		return nil, err
 	}
-	const make = "Set backup.schedule and backup.storage. See docs/operate/backup.md."
 	var last []string // that is there
 	var hours int64   // since the latest moment; an older continuous backup may have it
 	for _, r := range rows {
@@ -33,6 +32,18 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 			last, hours = r, number(r[1])
 		default:
 			hours = min(hours, number(r[1]))
+		}
+	}
+	const maxHours = 48
+	advice, sql := "Set backup.schedule and backup.storage. See docs/operate/backup.md.", ""
+	if last == nil || hours > maxHours {
+		schedule, err := s.Query(ctx,
+			"SELECT value FROM system.settings WHERE name = 'backup.schedule' AND value <> ''")
+		if err != nil {
+			return nil, err
+		}
+		if len(schedule) > 0 {
+			advice, sql = "Backups are scheduled. To start one now:", "RUN FLOW system.backup"
 		}
 	}
 	failed, err := stat(ctx, s, "backup_trials_failed")
@@ -47,7 +58,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if last == nil {
 		found = append(found, Finding{Urgency: Soon, What: "There is no backup of this database.",
-			Do: make})
+			Do: advice, SQL: sql})
 	}
 	if len(rows) > 0 && rows[0][0] == "failed" {
 		found = append(found, Finding{Urgency: Urgent,
@@ -58,9 +69,9 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if last == nil {
 		return found, nil
 	}
-	if hours > 48 {
+	if hours > maxHours {
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("The last backup is %d days old.", hours/24), Do: make})
+			What: fmt.Sprintf("The last backup is %d days old.", hours/24), Do: advice, SQL: sql})
 	}
 	switch {
 	case last[2] == "":

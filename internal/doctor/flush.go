@@ -18,7 +18,10 @@ func newestRows(ctx context.Context, s *Server) (found []Finding, err error) {
 		return nil, errNotApplicable
 	}
 	tables, err := s.Query(ctx, "SELECT namespace, name, flush_policy, use_user_storage "+
-		"FROM system.tables WHERE storage <> 'local' OR use_user_storage ORDER BY namespace, name")
+		"FROM system.tables WHERE storage <> 'local' OR use_user_storage AND "+
+		"namespace <> 'kalam_migrate' AND "+ // its user_files is empty
+		"EXISTS (SELECT 1 FROM system.storages WHERE id <> 'local' AND users > 0) "+
+		"ORDER BY namespace, name")
 	var bySetting, byPolicy []string
 	for _, t := range tables {
 		name, policy := t[0]+"."+t[1], t[2]

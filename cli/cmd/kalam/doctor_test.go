@@ -62,6 +62,23 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(1, "", "needs the role dba or monitor", "", "doctor", "--url", s.URL, "-u", "u")
 }
 
+func TestKalam_doctor_newApp(t *testing.T) {
+	t.Parallel()
+	s := testkit.Start(t, "KALAMDB_STORAGE_ENGINE=memory", "KALAMDB_BACKUP_STORAGE=safe", "KALAMDB_BACKUP_SCHEDULE=0 3 29 2 *")
+	testkit.Must(t, s.Root(), "CREATE NAMESPACE app")
+	testkit.Must(t, s.Root(), "REVOKE DELETE ON app.user_files FROM user") // creates the table
+	testkit.Must(t, s.Root(), "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	k := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword)
+	out, errs, _ := k.run("", "doctor", "--url", s.URL)
+	for text, want := range map[string]bool{"RUN FLOW system.backup": true, "Set backup.schedule": false, "keep:200": false} {
+		if strings.Contains(out, text) != want {
+			t.Errorf("%q: want %v in\n%s%s", text, want, out, errs)
+		}
+	}
+	testkit.Must(t, s.Root(), "CREATE USER 'ana'; ALTER USER 'ana' SET STORAGE 'safe'")
+	k.want(0, "keep:200", "", "", "doctor", "--url", s.URL)
+}
+
 func TestKalam_doctor_expiredCertificate(t *testing.T) {
 	t.Parallel()
 	public, private, err := ed25519.GenerateKey(nil)
