@@ -138,6 +138,9 @@ func (s *server) browserAddress(port int) string {
 	if address.IP.IsUnspecified() {
 		host = "localhost"
 	}
+	if domains := s.config.TLS.Auto; len(domains) > 0 { // there may be no certificate yet
+		host = domains[0]
+	}
 	for _, c := range s.https.status() {
 		if c.Domain != "" && !strings.Contains(c.Domain, "*") {
 			host = c.Domain
