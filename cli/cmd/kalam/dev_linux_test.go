@@ -223,6 +223,21 @@ func TestKalam_dev_warnings_and_restart_system(t *testing.T) {
 	p.start()
 }
 
+func TestKalam_dev_console_of_a_hosted_app_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.save("public/index.html", "hello")
+	p.save("kalamdb.toml", fmt.Sprintf("[server]\nport = %d\npublic_dir = 'public'\n", p.port))
+	text := p.start() + p.await("root's password")
+	if strings.Count(text, "console is off") != 1 || strings.Contains(text, "console at") {
+		t.Errorf("want one note and no link in:\n%s", text)
+	}
+	p.stop(syscall.SIGINT)
+	port := testkit.FreePort(t)
+	p.save(".env", fmt.Sprintf("KALAMDB_CONSOLE_PORT=%d\n", port))
+	p.contains(p.start()+p.await("root's password"), fmt.Sprintf("console at http://localhost:%d/console", port))
+}
+
 func TestKalam_dev_secrets_system(t *testing.T) {
 	t.Parallel()
 	p := newDevProject(t)

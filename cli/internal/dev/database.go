@@ -31,6 +31,8 @@ type database struct {
 	server *localserver.Server // nil while it is stopped
 	public bool
 	login  *client.Tokens
+
+	consoleNote string // the console's address, or how to turn it on
 }
 
 func (d *database) url() string { return "http://localhost:" + strconv.Itoa(d.port) }
@@ -45,9 +47,11 @@ func (d *database) configure(ctx context.Context, port int) error {
 	d.login = nil // auth.jwt_secret may have changed
 	var origins []string
 	var publicDir string
-	var configured int
+	var configured, consolePort int
+	var hasConsole bool
 	for name, to := range map[string]any{
 		"auth.allowed_origins": &origins, "server.public_dir": &publicDir, "server.port": &configured,
+		"console.enabled": &hasConsole, "console.port": &consolePort,
 	} {
 		if err := json.NewDecoder(strings.NewReader(settings[name])).Decode(to); err != nil {
 			return fmt.Errorf("read the setting %s: %w", name, err)
@@ -62,6 +66,13 @@ func (d *database) configure(ctx context.Context, port int) error {
 		if err := d.choosePort(cmp.Or(port, configured, 8080), port != 0); err != nil {
 			return err
 		}
+	}
+	d.consoleNote = fmt.Sprintf("console at http://localhost:%d/console", cmp.Or(consolePort, d.port))
+	if !hasConsole {
+		d.consoleNote = "the console is off"
+	} else if consolePort == 0 && exists(publicDir) {
+		d.consoleNote = "the console is off until you set console.port"
+		d.env = append(d.env, "KALAMDB_CONSOLE_ENABLED=false") // or each restart warns about it
 	}
 	return d.restart(ctx, false)
 }

@@ -28,6 +28,8 @@ const (
 	packageFile = "package.json"
 )
 
+var errServerStopped = errors.New("kalamdb-server has stopped; run kalam dev again")
+
 // Options configure Run.
 type Options struct {
 	Project string // the folder, as an absolute path
@@ -99,8 +101,8 @@ func (s *session) run(ctx context.Context) error {
 	}
 	url, password := s.db.url(), s.db.server.Password
 	s.printf("database ready at %s; save %s to change it, and press Ctrl-C to stop\n"+
-		"console at %[1]s/console; root's password is in %[3]s",
-		url, schemaFile, s.db.dir.path("data", "root_password"))
+		"%s; root's password is in %s",
+		url, schemaFile, s.db.consoleNote, s.db.dir.path("data", "root_password"))
 	if !s.NoApp {
 		wg.Go(func() {
 			if err := s.runApp(ctx, url, password); err != nil && ctx.Err() == nil {
@@ -114,9 +116,9 @@ func (s *session) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.db.server.Done():
-			return errors.New("the server has stopped; run kalam dev again")
+			return errServerStopped
 		case <-s.scratch.Done():
-			return errors.New("the server that checks the schema has stopped; run kalam dev again")
+			return errServerStopped
 		case s.files = <-s.saves:
 			if err := s.update(ctx); err != nil {
 				return err
