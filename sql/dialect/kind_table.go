@@ -139,9 +139,9 @@ var kinds = [kindEnd]KindInfo{
 	TruncateTable: {Area: areaTable, Text: "TRUNCATE TABLE", Who: whoDBA, Class: Schema,
 		Form:    "TRUNCATE [TABLE] [ns.]t",
 		Example: "TRUNCATE TABLE chat.messages",
-		Note: "**It deletes the rows of all users and groups**, even inside EXECUTE AS USER or " +
-			"EXECUTE IN GROUP, or with X-USER-ID. To delete one owner's rows, use DELETE. " +
-			"On behalf of a user, it is refused if the table has grants or policies."},
+		Note: "**It deletes the rows of all users and groups**. To delete one owner's rows, use " +
+			"DELETE. On behalf of a user or group, it is refused if other owners have rows. " +
+			"On behalf of a user, it is also refused if the table has grants or policies."},
 	DropTable: {Area: areaTable, Text: "DROP TABLE", Who: whoCreators, Class: Schema,
 		Form:    "DROP [USER | SHARED | STREAM | TEMPORARY] TABLE [IF EXISTS] [ns.]t, ...",
 		Example: "DROP TABLE IF EXISTS chat.messages"},

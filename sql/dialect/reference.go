@@ -13,15 +13,15 @@ func Wrappers() []KindInfo {
 			Note: "Like the X-USER-ID header, it selects whose rows a plain table name refers to, " +
 				"and applies that user's rights in groups. **It does not lower the caller's role.** " +
 				"SHARED tables, tables named with another owner, and statements that are not about " +
-				"one owner's rows are checked against the caller's role and have their full effect: " +
-				"TRUNCATE TABLE and DROP TABLE delete the rows of all users and groups."},
+				"one owner's rows are checked against the caller's role and have their full effect. " +
+				"But TRUNCATE, DROP TABLE and DROP NAMESPACE are refused if other owners have rows."},
 		{Area: areaGroup, Text: "EXECUTE IN GROUP", Who: whoMembers,
 			Form:    "EXECUTE [AS [USER] 'id'] IN GROUP 'id' (statement)",
 			Example: "EXECUTE IN GROUP 'room-42' (SELECT * FROM chat.messages)",
 			Note: "It selects the group whose rows a plain table name refers to. **It does not " +
 				"confine the statement to the group.** Statements that are not about one owner's " +
-				"rows ignore the group and are checked against the caller's role: TRUNCATE TABLE and " +
-				"DROP TABLE delete the rows of all users and groups."},
+				"rows ignore the group and are checked against the caller's role. But TRUNCATE, " +
+				"DROP TABLE and DROP NAMESPACE are refused if other owners have rows."},
 	}
 }
 
