@@ -309,7 +309,7 @@ func (m *Machine) Last() clock.Seq {
 	return most
 }
 
-// SkipTo moves every shard above ceiling after an unclean stop: seqs up to
+// SkipTo moves every shard above ceiling after a restart: seqs up to
 // there may have been given and lost. The gaps are recorded in b.
 func (m *Machine) SkipTo(b *store.Batch, v *store.View, ceiling clock.Seq) error {
 	for _, s := range m.all() {
@@ -327,7 +327,7 @@ func (s *shard) skipTo(b *store.Batch, seq clock.Seq) {
 	s.last, s.dirty = seq, true
 }
 
-// InGap reports whether seq was skipped by an unclean stop, so that nobody can
+// InGap reports whether seq was skipped by a restart or a recovery, so that nobody can
 // say what a reader holding it has seen.
 func InGap(v *store.View, p store.Partition, seq clock.Seq) (bool, error) {
 	_, in, err := gapAt(v, p, seq)
@@ -335,7 +335,7 @@ func InGap(v *store.View, p store.Partition, seq clock.Seq) (bool, error) {
 }
 
 // Settled returns the place of a reader who has read all up to seq, and nothing that was not
-// durable: where an unclean stop has skipped seq it is the end of the gap, since nothing is
+// durable: where a restart has skipped seq it is the end of the gap, since nothing is
 // between them.
 func Settled(v *store.View, p store.Partition, seq clock.Seq) (clock.Seq, error) {
 	applied, err := AppliedSeq(v, p)
@@ -351,18 +351,21 @@ func Settled(v *store.View, p store.Partition, seq clock.Seq) (clock.Seq, error)
 
 // gapAt returns the first seq behind the gap that seq is in, if it is in one.
 func gapAt(v *store.View, p store.Partition, seq clock.Seq) (end clock.Seq, in bool, err error) {
-	err = each(v, p, keyGap, func(key, val []byte) error {
-		if len(key) != 9 || len(val) != 8 {
-			return fault.New(fault.Corruption, "a recorded gap of partition %s is damaged", p.Name)
-		}
-		after := clock.Seq(binary.BigEndian.Uint64(val))
-		upTo := clock.Seq(binary.BigEndian.Uint64(key[1:]))
-		if seq > after && seq < upTo {
-			end, in = upTo, true
-		}
-		return nil
-	})
-	return end, in, err
+	// Gaps don't overlap, so only the first one that ends after seq can have it.
+	lo := binary.BigEndian.AppendUint64([]byte(keyGap), uint64(seq)+1)
+	it := v.Scan(p, store.Range{Lo: lo, Hi: []byte{keyGap[0] + 1}})
+	defer it.Close()
+	if !it.Next() {
+		return 0, false, it.Err()
+	}
+	key, val := it.Key(), it.Value()
+	if len(key) != 9 || len(val) != 8 {
+		return 0, false, fault.New(fault.Corruption, "a recorded gap of partition %s is damaged", p.Name)
+	}
+	if seq <= clock.Seq(binary.BigEndian.Uint64(val)) {
+		return 0, false, nil
+	}
+	return clock.Seq(binary.BigEndian.Uint64(key[1:])), true, nil
 }
 
 // Seal adds to b what the batch's commands left to be written once: each

@@ -175,8 +175,10 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	var b store.Batch
 	v := db.View()
 	defer v.Release()
-	if ceiling > 0 && !clean {
-		if err := m.SkipTo(&b, v, ceiling); err != nil {
+	if ceiling > 0 {
+		// The clock is above the ceiling. Even after a clean stop, readers may have seqs from the
+		// time since: this directory may be an older copy of the one that they have read.
+		if err := m.SkipTo(&b, v, ck.Now()); err != nil {
 			return nil, err
 		}
 	}

@@ -311,7 +311,7 @@ func TestLocal_Restart(t *testing.T) {
 				}
 			}
 		})
-	t.Run("after a clean stop there is no gap", func(t *testing.T) {
+	t.Run("after a clean stop the last seq is in no gap", func(t *testing.T) {
 		b := newBench(t)
 		before := b.propose(one(write(row.Insert, "a", "1", "x", 0)))
 		check(t, b.log.Close())
@@ -327,10 +327,36 @@ func TestLocal_Restart(t *testing.T) {
 		check(t, err)
 		v := b.db.View()
 		defer v.Release()
-		if got, err := apply.InGap(v, p, before.Seq+1); err != nil || got {
-			t.Errorf("a clean stop left a gap: %v %v", got, err)
+		if got, err := apply.InGap(v, p, before.Seq); err != nil || got {
+			t.Errorf("the last seq is in a gap: %v %v", got, err)
 		}
 	})
+}
+
+// A seq from the time between two runs can only be from another copy of the data directory.
+func TestLocal_downtimeIsAGap(t *testing.T) {
+	b := newBench(t)
+	inGap := make(map[clock.Seq]bool)
+	for _, stop := range []string{"clean", "crash", "clean again"} {
+		out := b.propose(one(write(row.Insert, "a", stop, "x", 0)))
+		check(t, out.Err)
+		if stop != "crash" {
+			check(t, b.log.Close())
+		}
+		inGap[out.Seq], inGap[clock.SeqAt(b.now.Add(time.Minute))] = false, true
+		b.now = b.now.Add(time.Hour)
+		b.open(replica.Options{})
+	}
+	inGap[b.machine.Last()] = false
+	p, err := b.machine.Partition(shard)
+	check(t, err)
+	v := b.db.View()
+	defer v.Release()
+	for seq, want := range inGap {
+		if got, err := apply.InGap(v, p, seq); err != nil || got != want {
+			t.Errorf("seq of %v in a gap: %v %v, want %v", seq.Time(), got, err, want)
+		}
+	}
 }
 
 func TestLocal_Requests(t *testing.T) {
