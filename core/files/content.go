@@ -121,22 +121,29 @@ type piece struct {
 	most, least int64
 	until       time.Time // zero for no time
 	summed      bool      // with the sum of the object
+	// wait is like until, but counts only the time spent waiting for the sender. If the storage's
+	// time counted, a busy server would cut smaller pieces, whose commits would slow it further.
+	wait time.Duration
 }
 
 // pieceReader ends where a piece does.
 type pieceReader struct {
-	from io.Reader
-	of   piece
-	n    int64
+	from   io.Reader
+	of     piece
+	n      int64
+	waited time.Duration // for from
 }
 
 // Read implements io.Reader.
 func (r *pieceReader) Read(p []byte) (int, error) {
-	if r.n >= r.of.most || r.n >= r.of.least && !r.of.until.IsZero() && time.Now().After(r.of.until) {
+	now := time.Now()
+	late := !r.of.until.IsZero() && now.After(r.of.until) || r.of.wait > 0 && r.waited > r.of.wait
+	if r.n >= r.of.most || r.n >= r.of.least && late {
 		return 0, io.EOF
 	}
 	n, err := r.from.Read(p[:min(int64(len(p)), r.of.most-r.n)])
 	r.n += int64(n)
+	r.waited += time.Since(now)
 	return n, err
 }
 

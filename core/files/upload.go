@@ -307,8 +307,7 @@ func (f *Files) Append(
 				"the upload has more than %d pieces; start it again with larger pieces", mostParts)
 		}
 		before, respread := b.size, f.watchReplicas(id.Owner())
-		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts),
-			until: time.Now().Add(pieceTime)}
+		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts), wait: pieceTime}
 		if of.attempt, err = f.newAttempt(ctx); err != nil {
 			return came, err
 		}
