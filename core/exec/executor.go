@@ -118,6 +118,7 @@ type Executor struct {
 
 	procedures *procedure.Cache
 	counters   *constraints.Counters
+	labelSizes *labelSizes
 
 	sessions     dispatch.Manager
 	transactions transaction.Manager
@@ -157,7 +158,7 @@ func New(parts Parts, limits Limits) *Executor {
 	x := &Executor{
 		Parts: parts, limits: limits,
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
-		procedures: procedure.NewCache(parts.Reader.DB),
+		procedures: procedure.NewCache(parts.Reader.DB), labelSizes: newLabelSizes(),
 	}
 	x.lookupTarget = func(u ident.UserID) (access.Target, error) { return x.Accounts.Target(u) }
 	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote,

@@ -177,6 +177,9 @@ func (r *run) tryCall(
 	case err != nil:
 		return nil, err
 	case outcome == commit.Written, outcome == commit.Repeated:
+		if outcome == commit.Written {
+			r.countForUndo(planned.Undo)
+		}
 		res := r.reply(answer)
 		res.Seq = seqs
 		return res, nil
@@ -275,6 +278,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 			tx.Calls = make(map[transaction.Call]struct{})
 		}
 		tx.Calls[call] = struct{}{}
+		r.countForUndo(planned.Undo)
 	}
 	return r.reply(answer), nil
 }

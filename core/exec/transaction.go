@@ -122,6 +122,7 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 		return err
 	}
 	r.keepInserted(planned)
+	r.countForUndo(planned.Undo)
 	return emit(r.reply(a))
 }
 

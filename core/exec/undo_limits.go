@@ -3,11 +3,15 @@ package exec
 import (
 	"context"
 	"strings"
+	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -29,10 +33,53 @@ func (r *run) warnOfUndo(report *labels.UndoReport, writes *writeset.Set, o *row
 			return
 		}
 	}
-	if report.Warnings == nil && r.isTooLargeToUndo(report) {
-		report.Warnings = []string{"this change may be too large to undo at once; if UNDO CHANGES " +
-			"fails, " + restoreInParts}
+	total := r.x.labelSizes.get(labels.Prefix(r.id.User(), o.Label))
+	total.Add(*report)
+	if report.Warnings == nil && r.isTooLargeToUndo(&total) {
+		report.Warnings = []string{"this label's changes may be too large to undo at once; use a new " +
+			"label for further ones, and if UNDO CHANGES fails, " + restoreInParts}
 	}
+}
+
+// countForUndo adds a successful statement to the size of its label. A rollback leaves it counted.
+func (r *run) countForUndo(report labels.UndoReport) {
+	if r.req.Label != "" && !r.req.DryRun && report.Rows > 0 {
+		r.x.labelSizes.add(labels.Prefix(r.id.User(), r.req.Label), report)
+	}
+}
+
+// labelSizes sums the undo estimates of the labels that this node has written most recently, by
+// labels.Prefix. They serve only a warning, so they are not worth a stored write per statement.
+type labelSizes struct {
+	mu     sync.Mutex
+	totals *simplelru.LRU[string, labels.UndoReport]
+}
+
+func newLabelSizes() *labelSizes {
+	const maxLabels = 10_000
+	totals, _ := simplelru.NewLRU[string, labels.UndoReport](maxLabels, nil) // the size is valid
+	return &labelSizes{totals: totals}
+}
+
+func (s *labelSizes) get(key string) labels.UndoReport {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	total, _ := s.totals.Peek(key)
+	return total
+}
+
+func (s *labelSizes) add(key string, more labels.UndoReport) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	total, _ := s.totals.Peek(key)
+	total.Add(more)
+	s.totals.Add(key, total)
+}
+
+func (s *labelSizes) forget(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.totals.Remove(key)
 }
 
 const restoreInParts = "restore the rows in parts from SELECT ... AS OF TIMESTAMP"
@@ -54,6 +101,9 @@ func (r *run) undo(ctx context.Context, emit Sink) error {
 	answered := false
 	err := r.write(ctx, func(res *Result) error {
 		answered = true
+		if n, ok := r.st.Node.(*ast.UndoChanges); ok && r.session.Tx == nil {
+			r.x.labelSizes.forget(labels.Prefix(r.id.User(), n.Label))
+		}
 		return emit(res)
 	})
 	if answered || !fault.Is(err, fault.PayloadTooLarge) && !fault.Is(err, fault.ResultTooLarge) {

@@ -153,7 +153,7 @@ func TestUndo_largeStatements(t *testing.T) {
 			limit(&h.Opts)
 			h.Open()
 			for i := range 20 {
-				h.wantWarning(alice, "", "fill", fmt.Sprintf("INSERT INTO chat.items VALUES (%d, NULL, REPEAT('x', 10000))", i))
+				h.wantWarning(alice, "", fmt.Sprint("fill", i), fmt.Sprintf("INSERT INTO chat.items VALUES (%d, NULL, REPEAT('x', 10000))", i))
 			}
 			if name == "transaction" {
 				h.wantWarning(alice, "too large to undo", "a", "DELETE FROM chat.items")
@@ -162,6 +162,32 @@ func TestUndo_largeStatements(t *testing.T) {
 				h.Want(alice, "20", "SELECT COUNT(*) FROM chat.items")
 			}
 			h.wantWarning(alice, "too large to undo", "b", "UPDATE chat.items SET body = ''")
+		})
+	}
+}
+
+func TestLabel_warnsOfManySmallWrites(t *testing.T) {
+	for name, sql := range map[string]string{
+		"statements":            "INSERT INTO chat.lists (id) VALUES (%d)",
+		"transactions":          "BEGIN; INSERT INTO chat.lists (id) VALUES (%d); COMMIT",
+		"calls":                 "CALL chat.put(%d)",
+		"calls in transactions": "BEGIN; CALL chat.put(%d); COMMIT",
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHistoryFixture(t,
+				"CREATE PROCEDURE chat.put(k INT) SQL SECURITY INVOKER DO (INSERT INTO lists (id) VALUES (k))",
+				"GRANT EXECUTE ON PROCEDURE chat.put TO user")
+			h.Close()
+			h.Opts.Limits.TransactionRows = 10
+			h.Open()
+			for i := range 10 {
+				h.wantWarning(alice, "", "a", fmt.Sprintf(sql, 100+i))
+			}
+			h.wantWarning(alice, "too large to undo", "a", fmt.Sprintf(sql, 110))
+			h.wantWarning(alice, "", "b", fmt.Sprintf(sql, 111))
+			h.wantWarning(root, "", "a", fmt.Sprintf(sql, 112))
+			h.Run(alice, undoA)
+			h.wantWarning(alice, "", "a", fmt.Sprintf(sql, 113))
 		})
 	}
 }

@@ -201,6 +201,7 @@ func (r *run) tryWrite(
 		return undone, err
 	case outcome == commit.Written:
 		r.keepInserted(planned)
+		r.countForUndo(planned.Undo)
 		return r.reply(answer), nil
 	case outcome == commit.Repeated:
 		return r.reply(answer), nil
