@@ -421,3 +421,29 @@ test("rows by table", async (t) => {
     assert.deepEqual([writes.refused, await server.rows("SELECT text FROM app.notes ORDER BY id", "ana")], [[], [{ text: "B" }, { text: "c" }, { text: "edited" }]]);
   });
 });
+
+test("a new row shows once if a query resumes with its changed form", async (t) => {
+  const server = await appServer(t, `CREATE TABLE app.likes (id BIGINT PRIMARY KEY, note BIGINT);
+    CREATE TABLE app.notes (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT)`);
+  // Without an earlier definition, a table that is under a minute old resumes with a snapshot.
+  await server.sql("CREATE INDEX by_text ON app.notes (text); CREATE INDEX by_note ON app.likes (note)");
+  await server.sql("INSERT INTO app.notes (text) VALUES ('a'), ('b'), ('c')", "ana");
+  const device = new Device(t, server);
+  const db = await device.login("ana");
+  const view = watch(db, "SELECT n.id, n.text, (SELECT COUNT(*) FROM likes l WHERE l.note = n.id) AS likes FROM notes n ORDER BY n.id");
+  await view.shows("a,b,c");
+  await device.stores("by_text"); // the schema
+  device.responses.shut = device.messages.shut = true;
+  const insert = db.mutate("INSERT INTO notes (text) VALUES ('mine')");
+  await until(() => device.responses.waiting.length > 0, "the insert");
+  device.setOnline(false);
+  await server.sql("UPDATE app.notes SET text = 'changed' WHERE text = 'mine'", "ana");
+  device.messages.open();
+  device.setOnline(true);
+  await device.stores("changed");
+  device.responses.open();
+  await insert;
+  await view.shows("a,b,c,changed");
+  assert.deepEqual(view.history.filter((rows) => rows.length > 4), []);
+  assert.deepEqual(device.received.filter(({ type }) => type.includes("resync")), []);
+});

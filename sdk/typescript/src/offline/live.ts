@@ -22,7 +22,7 @@ import type { WireStatement } from "./temporary-keys.js";
 
 /** How long a query that has never run waits for the server, before it shows the device's rows if there are any. */
 const patienceMs = 1000;
-/** How long a snapshot waits for the response to an insert whose row it may have. */
+/** How long a snapshot, or the first change after a resume, waits for the response to an insert whose row it may have. */
 const holdMs = 3000;
 /** How long the server has to send a change that the device expects. A write that the query did not need gets none. */
 const settleMs = 5000;
@@ -86,6 +86,8 @@ export class LocalLive extends Live {
   private hasNews = false;
   /** The query has been connected since its snapshot. */
   private uninterrupted = false;
+  /** The next change may sum up all that the query has missed, like a snapshot. */
+  private catchingUp = false;
   /** Something has changed during the rest; see `largeBacklog`. */
   private postponed = false;
   private grown = false;
@@ -224,6 +226,7 @@ export class LocalLive extends Live {
 
   protected override accepted(altered: boolean): void {
     this.unreachable = false;
+    this.catchingUp = this.result !== undefined;
     super.accepted(altered);
     this.findSchema();
     if (this.shownIncomplete) this.refresh(); // the server may have no change to send
@@ -382,7 +385,8 @@ export class LocalLive extends Live {
       const fresh = !restored && result !== this.outdated;
       const options = { whole, fresh, omitsOwners: this.sub.omittedGroups > 0, replaced: isNew ? previous : undefined };
       const mayDouble = overlay.absorb({ rows: rows ?? result.rows(), stampOf: stampsOf(this.position) }, removals ?? [], options);
-      if (mayDouble && whole) this.after("hold", holdMs, () => this.refresh());
+      if (mayDouble && (whole || this.catchingUp)) this.after("hold", holdMs, () => this.refresh());
+      if (removals) this.catchingUp = false;
     }
     this.absorbed = result;
     return overlay;
