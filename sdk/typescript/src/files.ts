@@ -1,5 +1,6 @@
 import { asError, KalamError, notFromServer } from "./errors.js";
 import type { Call, Epoch, Http } from "./http.js";
+import { anyTemporaryKey } from "./ids.js";
 import { groupFor, type Settings } from "./options.js";
 import { Upload, type UploadOptions } from "./upload.js";
 import { utf8Length } from "./values.js";
@@ -78,6 +79,7 @@ export class Files {
    */
   async put(path: string, content: Blob | ArrayBuffer | Uint8Array | string,
       contentType = (content as Partial<Blob>).type || "application/octet-stream"): Promise<FileInfo> {
+    checkNewPath(path);
     return infoOf(await this.http.json<Listed>({
       method: "PUT", ...this.change(path), body: content as BodyInit, repeatable: true,
       headers: { ...this.headers, "Content-Type": contentType }, size: sizeOf(content),
@@ -100,6 +102,7 @@ export class Files {
     }
     if (this.label) throw new KalamError("UNSUPPORTED", "a resumable upload cannot have a label; use put");
     this.path(o.path);
+    checkNewPath(o.path);
     const upload = new Upload(this.http, this.settings, this.headers, this.named(), file, o);
     await upload.run();
     return this.find(o.path, upload.epoch);
@@ -274,4 +277,8 @@ function infoOf(f: Listed): FileInfo {
 function sizeOf(content: Blob | ArrayBuffer | Uint8Array | string): number {
   if (typeof content === "string") return utf8Length(content);
   return content instanceof Blob ? content.size : content.byteLength;
+}
+
+function checkNewPath(path: string): void {
+  if (anyTemporaryKey.test(path)) throw new KalamError("INVALID_PARAMETER", "the path has a temporary key; use realKey or deviceKeys");
 }

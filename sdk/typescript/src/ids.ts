@@ -1,3 +1,6 @@
+/** Matches a temporary key of the offline client, also in the form that it has in a URL. */
+export const anyTemporaryKey = /pending(?::|%3a)[0-9a-f]{32}\.\d+\.\d+/i;
+
 let lastTime = 0n;
 
 /**

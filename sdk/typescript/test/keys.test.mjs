@@ -78,6 +78,35 @@ test("keys in writes", async (t) => {
     assert.equal(await texts(), `card-${await db.realKey(key)}`);
   });
 
+  await run("are never stored in bytes or in a file's path", async (db) => {
+    const key = await db.mutate(add, ["a"]).key;
+    const refusal = { code: "INVALID_PARAMETER", message: /realKey.*deviceKeys/ };
+    const store = "REPLACE INTO docs VALUES ('bytes', '', 0, 1, ?)";
+    for (const before of ["", "\0", "é"]) { // each alignment in base64
+      await assert.rejects(db.mutate(store, [Buffer.from(before + key)]), refusal);
+      await assert.rejects(db.query(store, [Buffer.from(before + key)]), refusal);
+    }
+    await db.mutate(store, [Buffer.from("pending: a review")]);
+    await db.mutate(add, ["cGVuZGluZw is not base64!"]);
+    await assert.rejects(db.files.put(`cards/${key}/a.txt`, "a"), refusal);
+    await assert.rejects(db.files.upload(new Blob(["a"]), { path: `cards/${key}/a.txt` }), refusal);
+  });
+
+  await run("are reported in a Yjs document, whose edits are still saved", async (db) => {
+    const key = await db.mutate(add, ["a"]).key;
+    const [writer, reader] = [0, 1].map(() => new YjsProvider(db, "links", new Y.Doc(), { table: "docs", group: "" }));
+    const errors = [];
+    for (const provider of [writer, reader]) provider.on("error", (error) => errors.push(error));
+    for (const name of [key, "later"]) {
+      writer.doc.getMap().set(name, true);
+      await writer.flush();
+    }
+    await until(() => writer.synced && reader.doc.getMap().has("later"), "the later edit");
+    await writer.compact();
+    await Promise.all([writer.destroy(), reader.destroy()]);
+    assert.deepEqual(errors.map(({ code, message }) => [code, message.includes(key)]), [["INVALID_PARAMETER", true]]);
+  });
+
   await run("are not stored by a write that an earlier release has queued", async (db, device) => {
     device.setOnline(false);
     const queued = ["a", "LINK", "b"].map((text) => db.mutate(add, [text]));

@@ -1,24 +1,40 @@
 // Refuses writes that would store a temporary key. One inside a longer text, such as
 // "card-pending:...", is not replaced, and would refer to no row once the insert has been sent.
 import { KalamError } from "../errors.js";
+import { anyTemporaryKey } from "../ids.js";
 import type { Json } from "../wire.js";
 import { is, tokenize, type Token } from "./sql/tokens.js";
 import { replaceKeys, type WireStatement } from "./temporary-keys.js";
 
-/** Also matches the form that a key has in a URL. */
-const anyKey = /pending(?::|%3a)[0-9a-f]{32}\.\d+\.\d+/i;
+/** The word "pending" in base64, at each of the three alignments. */
+const encodedPrefix = /cGVuZGluZ|BlbmRpbm|wZW5kaW5n/;
+/** The Yjs provider checks its own updates. Refusing one here would block all later edits, which depend on it. */
+const yjsInsert = /^INSERT INTO \S+ \(doc, id, part, parts, data\) /;
+
+/** Returns the first temporary key in a value's texts or bytes. */
+function findKey(value: unknown): string | undefined {
+  const json = JSON.stringify(value) ?? "";
+  const encoded = encodedPrefix.test(json) ? json.split('"').filter(isBase64) : [];
+  return anyTemporaryKey.exec([json, ...encoded.map((text) => atob(text))].join())?.[0];
+}
+
+function isBase64(text: string): boolean {
+  return text.length % 4 === 0 && !/[^A-Za-z0-9+/]/.test(text.replace(/==?$/, ""));
+}
 
 /** Returns an error if a value would still contain a temporary key after the replacement of keys. */
 export function embeddedKeyError(value: Json): KalamError | undefined {
-  const [key] = anyKey.exec(JSON.stringify(replaceKeys(value, () => "")) ?? "") ?? [];
+  const key = findKey(replaceKeys(value, () => ""));
   return key === undefined ? undefined : new KalamError("INVALID_PARAMETER",
-    `the write would store the temporary key ${key} as part of a text; build the text from await db.realKey(key), ` +
+    `the write would store the temporary key ${key} as part of a text or bytes; build the value from await db.realKey(key), ` +
     "or give the table a UUID key and set the client option deviceKeys");
 }
 
 /** Like {@link embeddedKeyError}, for the values that statements write. Conditions are exempt, so that such rows can be repaired. */
 export function storedKeyError(statements: WireStatement[]): KalamError | undefined {
-  const suspects = statements.filter((statement) => anyKey.test(JSON.stringify(statement)));
+  const suspects = statements
+    .map(({ sql, params }) => ({ sql, params: yjsInsert.test(sql) ? params.slice(0, 1) : params })) // the document's name
+    .filter(findKey);
   return embeddedKeyError(suspects.map(({ sql, params }) => writtenValues(tokenize(sql), params, false)));
 }
 

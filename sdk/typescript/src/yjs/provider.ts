@@ -2,7 +2,9 @@ import { Awareness } from "y-protocols/awareness";
 import * as Y from "yjs";
 import type { Client } from "../client.js";
 import { asError, KalamError } from "../errors.js";
+import { anyTemporaryKey } from "../ids.js";
 import { callSafely } from "../listeners.js";
+import { base64 } from "../values.js";
 import type { User } from "../wire.js";
 import { Compactor } from "./compactor.js";
 import { Cursors } from "./cursors.js";
@@ -99,6 +101,7 @@ export class YjsProvider {
     });
     const initial = Y.encodeStateAsUpdate(doc);
     if (initial.length > 2) this.writer.add(initial); // an empty update has two bytes
+    this.checkKeys(initial);
     doc.on("update", this.onUpdate);
     doc.on("destroy", this.onDocDestroyed);
     globalThis.document?.addEventListener("visibilitychange", this.onPageHidden);
@@ -185,7 +188,17 @@ export class YjsProvider {
     this.writer.add(update);
     // Like the initial content, a copy from another provider waits, because the server probably has it.
     if (local || this.loaded) this.writer.schedule();
+    if (local) this.checkKeys(update);
   };
+
+  /** Reports a temporary key in an edit. The edit is saved anyway, because all later ones depend on it. */
+  private checkKeys(update: Uint8Array): void {
+    if (!("mutate" in this.at.db)) return;
+    const [key] = anyTemporaryKey.exec(atob(base64(update))) ?? []; // React Native may lack TextDecoder
+    if (key === undefined) return;
+    queueMicrotask(() => this.report(new KalamError("INVALID_PARAMETER", `the document contains the temporary key ${key}, ` +
+      "which will refer to no row; replace it with await db.realKey(key), or use the client option deviceKeys")));
+  }
 
   private readonly onDocDestroyed = (): void => void this.destroy();
 
