@@ -156,6 +156,9 @@ func (sh *shard) leads() bool {
 // longer its leader, so the attempt does not count as a failure.
 func (sh *shard) Run(ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) error {
+	if sh.abort == nil { // a client's statement uses the step, and holds no lease; see waitingStep
+		return sh.Service.Run(ctx, id, req, sink)
+	}
 	if err := sh.Wiring.Pauses.CheckLeader(ctx, sh.id, sh.lease.Term); err != nil {
 		if ctx.Err() == nil {
 			sh.abort(err)
