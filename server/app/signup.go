@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -20,13 +19,8 @@ func signupOptions(c *config.Config, dev bool, log *slog.Logger) (engine.SignupO
 	o.OAuth, o.RedirectURLs = c.Auth.OAuth, c.Auth.RedirectURLs
 	o.Guests, o.GuestTTL, o.MaxGuests = c.Signup.Guests, c.Signup.GuestTTL, c.Signup.MaxGuests
 	o.EmailCodes, o.OnSignIn = c.Signup.EmailCodes, c.Signup.OnSignIn
-	for _, setting := range config.Settings() {
-		if setting.Name() == "auth.restore_wait" && !dev { // it has no exported field
-			var err error
-			if o.RestoreWait, err = time.ParseDuration(setting.Value(c)); err != nil {
-				return o, err
-			}
-		}
+	if !dev {
+		o.RestoreWait = c.Signup.RestoreWait
 	}
 	if c.Mail.Templates != "" {
 		o.MailTemplates = os.DirFS(c.Mail.Templates)

@@ -25,7 +25,8 @@ type Signup struct {
 	EmailCodes bool
 	OnSignIn   string
 
-	restoreWait time.Duration
+	// RestoreWait is how long a new database tells the guests of another one to try again later.
+	RestoreWait time.Duration
 }
 
 // Mail configures the mails for email verification and password reset.
@@ -53,7 +54,7 @@ var signupSettings = []Setting{
 		Doc: "How long a new database tells the guests of another one to try again later, so that " +
 			"they keep their logins until it is restored. With 0s, and in development, they are " +
 			"signed out.",
-		field: func(c *Config) any { return &c.Signup.restoreWait }},
+		field: func(c *Config) any { return &c.Signup.RestoreWait }},
 	{Section: "auth", Key: "max_guests", Default: "100000", Min: 1,
 		Doc:   "Maximum number of guests in the database. Further ones are refused.",
 		field: func(c *Config) any { return &c.Signup.MaxGuests }},
