@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 var (
@@ -61,7 +60,7 @@ func (g *generation) checkShown(ctx context.Context, id session.Identity, d *dec
 		return err
 	}
 	// Whoever can read the id can copy it into another row, and remove that before we could look.
-	private := table.Kind == ddl.UserTable && table.Readers == ddl.NoReaders && id.Owner() == d.User
+	private := isPrivate(table, id.Owner()) && id.Owner() == d.User
 	calls, n := g.pendingCalls()
 	switch {
 	case n == len(calls):

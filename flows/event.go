@@ -128,6 +128,8 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 		return nil, nil
 	case tooDeep(e.Depth):
 		r.fail(t.Now(), errCircle)
+	case p.mayBeImported(v, of, &e):
+		r.fail(t.Now(), errMayBeImported)
 	}
 	if r.dropUnusedColumns(of); r.size() > maxRunBytes {
 		t.dropLargeValues(r)

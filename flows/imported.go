@@ -2,25 +2,55 @@ package flows
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // noteImport moves the mark of an import from an event's depth to Imported. An owner's data comes
 // with its answers. A file may have only questions, so its row counts only if it has an answer. A
 // replay asks for new answers.
 func (f *Flow) noteImport(v *Version, t *ddl.Table, e *event) {
-	e.Imported = t != nil && !f.replays(e.Seq) &&
-		(e.Depth == importmark.Owner || e.Depth == importmark.File && f.overwrites(v, t, e.New))
+	mark := e.Depth
 	e.Depth = max(e.Depth, 0)
+	switch {
+	case t == nil, f.replays(e.Seq):
+	case mark == importmark.Owner:
+		e.Imported = true
+	case mark == importmark.File, mark == importmark.OwnFile && isPrivate(t, e.Owner):
+		e.Imported = f.overwrites(v, t, e.New)
+	}
+}
+
+// isPrivate reports whether no other user can read an owner's rows of t.
+func isPrivate(t *ddl.Table, owner ident.UserID) bool {
+	_, isGroup := owner.Group()
+	return t.Kind == ddl.UserTable && t.Readers == ddl.NoReaders && !isGroup
+}
+
+// markLife is how long a shard keeps the record of a request, and so the mark of an import.
+const markLife = 24 * time.Hour
+
+var errMayBeImported = errors.New("the row was inserted over a day ago with a text that this flow " +
+	"would overwrite, and may come from an import; RETRY FLOW RUN overwrites it")
+
+// mayBeImported reports whether a run would overwrite the text of a new row whose mark has expired.
+func (p *events) mayBeImported(v *Version, t *ddl.Table, e *event) bool {
+	return t != nil && e.Action == recent.Action(row.Insert) && p.restored == nil &&
+		!p.flow.replays(e.Seq) && p.stream.Now().Sub(e.Time) >= markLife &&
+		p.flow.overwrites(v, t, e.New)
 }
 
 // overwrites reports whether a step streams into a column of t in which a row has a text other than
 // the default.
-func (f *Flow) overwrites(v *Version, t *ddl.Table, row record) bool {
+func (f *Flow) overwrites(v *Version, t *ddl.Table, values record) bool {
 	return slices.ContainsFunc(v.Steps, func(step ast.FlowStep) bool {
 		s, _ := streamOf(&step)
 		if s == nil || cmp.Or(s.Table.Namespace, f.Namespace) != t.Namespace ||
@@ -28,7 +58,7 @@ func (f *Flow) overwrites(v *Version, t *ddl.Table, row record) bool {
 			return false
 		}
 		c := &t.Columns[t.Column(s.Column)]
-		text := row[c.Name].textual()
+		text := values[c.Name].textual()
 		return text != "" && (c.Default == nil || text != c.Default.Text)
 	})
 }

@@ -3,6 +3,7 @@ package flows_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
@@ -69,4 +70,32 @@ func TestImport_needsTheRightToImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.answers(user("alice"), 1, "New.|stop 10 5 0")
+}
+
+func TestImport_doesNotLetAMemberBypassAFlow(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, -1, nil), user("alice")
+	a.provider.Script(says("New."))
+	a.run(root, "CREATE GROUP 'team'; ALTER GROUP 'team' ADD MEMBER 'alice';"+answerFlow(theQuestion+intoAnswer))
+	alice.Group = "team"
+	if err := a.request(alice, engine.Request{SQL: "INSERT INTO shop.asks VALUES (1, 'why?', 'Mine.', NULL)",
+		RequestID: "kalam-import-1"}); err != nil {
+		t.Fatal(err)
+	}
+	a.answers(alice, 1, "New.|stop 10 5 0")
+}
+
+func TestImport_keepsAnswersWithoutAMarkAfterALongPause(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, -1, nil), user("alice")
+	a.provider.Respond(func(modeltest.Request) modeltest.Reply { return says("New.") })
+	a.run(root, answerFlow(theQuestion+intoAnswer)+"; ALTER FLOW shop.answer PAUSE")
+	a.run(alice, "INSERT INTO shop.asks VALUES (1, 'why?', 'Because.', 'old');"+askSQL(2))
+	a.pass(25 * time.Hour)
+	a.run(root, "ALTER FLOW shop.answer RESUME")
+	a.answers(alice, 2, "New.|stop 10 5 0")
+	a.expect(alice, "SELECT answer FROM shop.asks WHERE id = 1", "Because.")
+	a.expect(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "1")
+	a.run(root, "RETRY FLOW shop.answer")
+	a.answers(alice, 1, "New.|stop 10 5 0")
 }

@@ -43,11 +43,14 @@ func (r *run) request() (*commit.Request, error) {
 // importDepth returns the mark of a request of kalam import, or 0. Users who may not import their
 // data can't bypass a flow in this way either.
 func (r *run) importDepth() int {
-	if strings.HasPrefix(r.req.RequestID, importmark.RequestPrefix) &&
-		r.x.Deny.Check(r.id.Role, dialect.ImportUserData, nil) == nil {
+	switch {
+	case !strings.HasPrefix(r.req.RequestID, importmark.RequestPrefix),
+		r.x.Deny.Check(r.id.Role, dialect.ImportUserData, nil) != nil:
+		return 0
+	case r.id.Role == ident.RoleService, r.id.Role == ident.RoleDBA:
 		return importmark.File
 	}
-	return 0
+	return importmark.OwnFile
 }
 
 // writer returns the user who has sent the statement, or for whom a back end has. It is "" for a

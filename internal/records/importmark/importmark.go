@@ -8,6 +8,8 @@ const (
 	Owner = -2
 	// File is the depth of an import into one table.
 	File = -3
-	// RequestPrefix begins the id of a request that asks for the depth File.
+	// OwnFile is File for the role user. It counts only for rows that no other user can read.
+	OwnFile = -4
+	// RequestPrefix begins the id of a request that asks for the depth File or OwnFile.
 	RequestPrefix = "kalam-import-"
 )
