@@ -78,6 +78,7 @@ type Setup struct {
 type Member struct {
 	setup    Setup
 	standing *standing
+	restored bool // see FromSnapshot
 
 	mu     sync.Mutex
 	record Record
@@ -115,7 +116,7 @@ func NewMember(s Setup) (*Member, error) {
 	if err := m.Rejected(); err != nil {
 		return nil, err
 	}
-	m.record.Node = s.Node
+	m.record.Node, m.restored = s.Node, record.Cluster != "" && m.standing.resumed == 0
 	return m, nil
 }
 

@@ -167,6 +167,10 @@ func (m *Member) displacesFounder(theirs *Greeting) bool {
 		!slices.Contains(r.Was, theirs.Cluster) && (r.Cluster == "" || len(r.Peers) == 0)
 }
 
+// FromSnapshot reports whether a member has started without its stamp, which the operator deletes
+// to restore all machines from snapshots.
+func (m *Member) FromSnapshot() bool { return m.restored }
+
 // RejectOlderCopy records that the data directory lacks entries that this node had acknowledged.
 func (m *Member) RejectOlderCopy() { m.reject(olderCopy) }
 

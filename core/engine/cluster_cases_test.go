@@ -171,6 +171,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"MySQLTemporaryTables":        testClusterMySQLTemporaryTables,
 	"MySQLVariableCollations":     testClusterVariableCollations,
 	"NewClusterNeedsNoUpgrade":    testClusterNewClusterNeedsNoUpgrade,
+	"OlderCopiesResync":           testClusterOlderCopiesResync,
 	"OlderCopyDoesNotVote":        testClusterOlderCopyDoesNotVote,
 	"OlderCopyIsReplaced":         testClusterOlderCopyIsReplaced,
 	"QuotaOfARemoteGroup":         testClusterQuotaOfARemoteGroup,

@@ -115,6 +115,31 @@ func testClusterOlderCopyDoesNotVote(t *testing.T) {
 	ns.until(2, root, "SELECT COUNT(*) FROM a.t", "[2 ]")
 }
 
+// testClusterOlderCopiesResync restores all machines from snapshots.
+func testClusterOlderCopiesResync(t *testing.T) {
+	ns, alice := startNodes(t, 3), person(1)
+	ns.until(1, root, readyShards, "[5 ]")
+	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
+	ns.must(1, alice, "INSERT INTO app.t VALUES (1)")
+	older := make(map[ident.NodeID]string)
+	start := func(id ident.NodeID) { ns.start(id, ns.list, false) }
+	ns.each(ns.stop)
+	for _, n := range ns.list {
+		older[n.ID] = t.TempDir()
+		requireOK(t, os.CopyFS(older[n.ID], os.DirFS(ns.dirs[n.ID])))
+		requireOK(t, os.RemoveAll(filepath.Join(older[n.ID], "cluster/STANDING")))
+	}
+	ns.each(start)
+	ns.must(2, alice, "INSERT INTO app.t VALUES (2)")
+	lost := ns.lastSeq(2, alice)
+	ns.each(ns.stop)
+	ns.dirs = older
+	ns.each(start)
+	ns.must(3, alice, "INSERT INTO app.t VALUES (3)")
+	ns.until(1, alice, "SELECT id FROM app.t ORDER BY id", "[1  3 ]")
+	ns.wantResync(1, alice, lost)
+}
+
 func testClusterGrownFromOneServer(t *testing.T) {
 	ns, folder := newNodes(t, 2), t.TempDir()
 	e, err := enginetest.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})

@@ -209,6 +209,7 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 
 // connectRoutes lets the log consult the routing table, and invalidate it.
 func (s *Self) connectRoutes(o *replica.GroupOptions) {
+	o.FromSnapshot = s.member.FromSnapshot()
 	o.Lost, o.Recovery, o.Stalled = s.routes.Lost, s.routes.Recovery, s.routes.StaysStalled
 	nodes, shards := catalog.KeptNodes.Table().ID, catalog.KeptShards.Table().ID
 	publish, installed := o.Publish, o.OnInstalled

@@ -26,6 +26,8 @@ type group struct {
 	founded atomic.Bool // this run started the group anew, so its members may not be in the log yet
 	// gapFor is the count of the latest recovery whose gap this run has recorded.
 	gapFor atomic.Uint32
+	// skippedLost is set once skipLostSeqs has recorded its gap.
+	skippedLost atomic.Bool
 
 	// The proposer. Only its goroutine gives numbers.
 	queue   chan *proposal

@@ -44,6 +44,11 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 	if g.awaitsGap() && !c.Gap {
 		return apply.Outcome{}, nothingWritten(c.Shard)
 	}
+	if r.opts.FromSnapshot && !c.Gap && !g.skippedLost.Load() {
+		if err := g.skipLostSeqs(ctx); err != nil {
+			return apply.Outcome{}, err
+		}
+	}
 	p := &proposal{c: c, done: make(chan struct{})}
 	late := time.NewTimer(r.opts.Timeout)
 	defer late.Stop()

@@ -37,6 +37,22 @@ func (g *group) awaitsGap() bool {
 	return rec.Node == g.r.opts.Node && g.gapFor.Load() != uint32(rec.Count)
 }
 
+// skipLostSeqs records a gap before this node's first command after a restore from snapshots, since
+// readers may have cursors from the time that is lost. Each node does so, and further gaps are
+// harmless.
+func (g *group) skipLostSeqs(ctx context.Context) error {
+	gap := &command.Command{Shard: g.shard, Clock: g.r.clock.Now(), Gap: true}
+	if gap.Version() <= g.r.machine.CommandVersion() { // or the directory is older than stamps
+		if out, err := g.r.propose(ctx, gap); err != nil {
+			return err
+		} else if out.Err != nil {
+			return out.Err
+		}
+	}
+	g.skippedLost.Store(true)
+	return nil
+}
+
 // lowestReplica returns the lowest id for a node's next replica. A recovered log may not show all
 // ids that the group has used, and a node never starts one again that it has removed.
 func (g *group) lowestReplica(n ident.NodeID) replica.ReplicaID {

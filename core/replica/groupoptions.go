@@ -83,6 +83,8 @@ type GroupOptions struct {
 	Stalled func(ident.ShardID) bool
 	Logger  *slog.Logger
 
+	// FromSnapshot is set if all nodes may have gone back to older copies of their data.
+	FromSnapshot bool
 	// Again is after how long an entry without an answer is proposed again; 0 means 1 s.
 	Again time.Duration
 }
