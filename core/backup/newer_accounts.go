@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/audit"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -19,13 +20,16 @@ func (r *restoring) refuseStrangers(f *filling) error {
 	if r.WithDroppedUsers || r.AsTable != "" {
 		return nil
 	}
+	if err := signup.Interrupt(f.ctx, r.Tables); err != nil {
+		return err
+	}
 	v, err := r.openView(f.ctx, r.allShards()...)
 	if err != nil {
 		return err
 	}
 	defer v.Release()
-	signUps, err := r.laterSignUps(v)
-	if err != nil || len(signUps) == 0 {
+	signedUp, err := r.laterAccounts(v)
+	if err != nil {
 		return err
 	}
 	taken := make(map[string]bool) // an account without rows can still be a member of groups
@@ -39,7 +43,12 @@ func (r *restoring) refuseStrangers(f *filling) error {
 		}
 	}
 	return r.eachAccount(func(u *ddl.User) error {
-		if at, ok := signUps[u.ID]; !ok || at.Before(u.Created) || u.Deleted != nil {
+		at, logged := signedUp[u.ID]
+		stranger := !at.Before(u.Created)
+		if !logged { // the entry has expired, or is still to be written
+			stranger = u.Role == ident.RoleUser && u.Secret != ""
+		}
+		if !stranger || !u.Created.After(r.as) || u.Deleted != nil {
 			return nil
 		}
 		if found, err := f.hasOlderRows(v, u); err != nil || !found && !taken[string(u.ID)] {
@@ -51,26 +60,32 @@ func (r *restoring) refuseStrangers(f *filling) error {
 	})
 }
 
-// laterSignUps returns the time of each id's last sign-up after the restored moment.
-func (r *restoring) laterSignUps(v *store.View) (map[ident.UserID]time.Time, error) {
-	times := make(map[ident.UserID]time.Time)
+// laterAccounts returns the ids that the audit log shows as taken after the restored moment, each
+// with the time of its last sign-up, or the zero time if only CREATE USER took it.
+func (r *restoring) laterAccounts(v *store.View) (map[ident.UserID]time.Time, error) {
+	signedUp := make(map[ident.UserID]time.Time)
 	err := catalog.KeptAudit.Newest(r.DB, v, "", func(decode func(any) error) error {
 		var e audit.Entry
-		if err := decode(&e); err != nil || e.Kind != "SIGN UP" || e.Outcome != audit.Success {
+		if err := decode(&e); err != nil || e.Outcome != audit.Success ||
+			e.Kind != "SIGN UP" && e.Kind != "CREATE USER" {
 			return err
 		}
 		if e.Time.Before(r.as) {
 			return errEnd
 		}
-		if e.Time.After(times[e.Actor]) {
-			times[e.Actor] = e.Time
+		id, at := e.Actor, e.Time
+		if e.Kind == "CREATE USER" {
+			id, at = ident.UserID(e.Object), time.Time{}
+		}
+		if !at.Before(signedUp[id]) {
+			signedUp[id] = at
 		}
 		return nil
 	})
 	if errors.Is(err, errEnd) {
 		err = nil
 	}
-	return times, err
+	return signedUp, err
 }
 
 // noteNewerAccounts warns about restored rows whose owner's account is newer than they are.

@@ -14,6 +14,7 @@ import (
 	"context"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -261,17 +262,28 @@ func (s *Service) admitSignUp(ctx context.Context, client, password string) (str
 const signUpCounter = "signups"
 
 // countSignUp catches up, and returns the write that increments signUpCounter.
-func (s *Service) countSignUp(ctx context.Context) (writeset.Write, error) {
-	if err := s.catchUp(ctx); err != nil {
+func countSignUp(ctx context.Context, tables *system.Tables) (writeset.Write, error) {
+	if err := tables.Log.Barrier(ctx, ident.SystemShard); err != nil {
 		return writeset.Write{}, err
 	}
 	counters := catalog.KeptByName("counters")
 	var count int64
-	seq, err := s.parts.Tables.Get(counters, signUpCounter, &count)
+	seq, err := tables.Get(counters, signUpCounter, &count)
 	if err != nil {
 		return writeset.Write{}, err
 	}
 	return counters.Put(signUpCounter, count+1, seq)
+}
+
+// Interrupt makes all sign-ups that are in progress check their ids again.
+func Interrupt(ctx context.Context, tables *system.Tables) error {
+	return system.Retry(ctx, func() error {
+		increment, err := countSignUp(ctx, tables)
+		if err != nil {
+			return err
+		}
+		return tables.Write(ctx, increment)
+	})
 }
 
 // create stores an account unless its id or address is in use.
@@ -283,14 +295,32 @@ func (s *Service) create(ctx context.Context, client string, u *ddl.User) error 
 		return err
 	}
 	defer release()
+	tables := s.parts.Catalog.Snapshot()
 	if err := s.checkOwners(ctx, u.ID); err != nil {
 		return err
 	}
 	attempt := signInAttempt{client: client, method: methodPassword}
 	_, err = s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
-		return u, 0, cmp.Or(s.checkAccounts(u.ID), s.checkEmailUnused(ctx, u.Email))
+		return u, 0, cmp.Or(s.checkAccounts(u.ID), s.checkEmailUnused(ctx, u.Email),
+			s.checkRestoredOwners(ctx, u.ID, tables))
 	})
 	return err
+}
+
+// checkRestoredOwners repeats checkOwners if a restore may have added rows since it ran on the
+// given tables. A restore calls Interrupt once it has its rows, so either it sees the account, or
+// this sees the rows.
+func (s *Service) checkRestoredOwners(ctx context.Context, id ident.UserID,
+	checked *catalog.Snapshot,
+) error {
+	if err := s.parts.CatchUp(ctx); err != nil {
+		return err
+	}
+	isHidden := func(t *ddl.Table) bool { return t.State == ddl.Creating }
+	if s.parts.Catalog.Snapshot() == checked && !slices.ContainsFunc(checked.All(), isHidden) {
+		return nil
+	}
+	return s.checkOwners(ctx, id)
 }
 
 // accountPlan returns an account to store, and the seq that its row must still have (0: none).
@@ -324,7 +354,7 @@ func (s *Service) putExclusively(ctx context.Context, plan accountPlan, also ...
 func (s *Service) planExclusively(ctx context.Context, plan accountPlan, also []furtherWrites) (
 	u *ddl.User, seq clock.Seq, writes []writeset.Write, _ error,
 ) {
-	increment, err := s.countSignUp(ctx)
+	increment, err := countSignUp(ctx, s.parts.Tables)
 	if err == nil {
 		u, seq, err = plan(ctx)
 	}
