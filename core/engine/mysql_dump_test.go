@@ -138,6 +138,24 @@ func TestMySQLDump_otherOwners(t *testing.T) {
 	}
 }
 
+func TestMySQLDump_droppedOwners(t *testing.T) {
+	f, alice, _ := twoSessions(t, engine.Options{MySQLExact: true})
+	alice.ok("", "DELETE FROM t")
+	f.Run(root, "CREATE USER 'gone' WITH PASSWORD 'a long password'; CREATE GROUP 'room'")
+	f.Run(root, "EXECUTE AS USER 'gone' (INSERT INTO app.t (n) VALUES (1)); DROP USER 'gone'")
+	f.Run(root, "EXECUTE IN GROUP 'room' (INSERT INTO app.t (n) VALUES (1))")
+	const rows = "SELECT /*!40001 SQL_NO_CACHE */ id FROM app.t"
+	dump := connectDump(t, f.DB, root)
+	if _, err := dump.send(rows); !fault.Is(err, fault.NotEmpty) {
+		t.Errorf("a dump without a group's rows: %v", err)
+	}
+	f.Run(root, "DROP GROUP 'room'")
+	dump.ok("", rows)
+	if _, err := connectMySQL(t, f.DB, root).send("TRUNCATE t"); !fault.Is(err, fault.NotEmpty) {
+		t.Errorf("removing rows that can be restored: %v", err)
+	}
+}
+
 func TestMySQLDump_keepsFractions(t *testing.T) {
 	f, _, _ := twoSessions(t, engine.Options{})
 	connectMySQL(t, f.DB, root).ok("", "CREATE TABLE u (id INT PRIMARY KEY, a DATETIME DEFAULT NOW() ON UPDATE NOW(), "+

@@ -28,7 +28,7 @@ import (
 // Services has a field for each subject.
 type Services struct {
 	Accounts Accounts
-	// HasRowsOfOthers reports whether a table has rows of any owner but one.
+	// HasRowsOfOthers reports whether a table has rows of any owner but one, ignoring dropped ones.
 	HasRowsOfOthers func(context.Context, *ddl.Table, ident.UserID) (bool, error)
 }
 

@@ -181,13 +181,14 @@ func New(p Parts, limits exec.Limits) *Executor {
 		}),
 		Verifier: rowcheck.New(rowcheck.Dependencies{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold, Checks: evaluator,
+			IsDropped: p.isDropped,
 		}),
 		Rewriter: rewrite.New(rewrite.Dependencies{
 			Tables: p.Tables, Catalog: p.Catalog, Machine: p.Machine, Nodes: p.Nodes, Cold: p.Cold,
 			SQL: expressions, Gen: p.Gen, Now: p.Now, Followers: p.followers,
 		}),
 	})
-	p.Wiring.HasRowsOfOthers = changes.Verifier.HasRowsOfOthers
+	p.Wiring.HasRowsOfOthers = changes.Verifier.HasRowsOfActiveOthers
 	x := &Executor{schema: changes, listing: p.Listing}
 	x.Executor = exec.New(exec.Parts{
 		Reader: reader, Commits: commit.New(commit.Parts{
@@ -338,4 +339,15 @@ func (p *Parts) backedUp(t *ddl.Table) (bool, error) {
 		return false, nil
 	}
 	return p.Backups().Covers(t)
+}
+
+func (p *Parts) isDropped(owner ident.UserID) (bool, error) {
+	if g, ok := owner.Group(); ok {
+		view := p.DB.View()
+		defer view.Release()
+		found, err := group.Reader{DB: p.DB}.Find(view, g)
+		return found == nil, err
+	}
+	target, err := p.Auth.Target(owner)
+	return target.Dropped, err
 }

@@ -19,6 +19,8 @@ type ownerSearch struct {
 	Table  ident.TableID `json:"table"`
 	Groups bool          `json:"groups"`
 	Except ident.UserID  `json:"except,omitempty"`
+	// SkipDropped leaves out dropped users and groups. Release 0.4 ignores it.
+	SkipDropped bool `json:"skip_dropped,omitempty"`
 }
 
 // HasExcludedRows reports whether t has rows of the kind of owner that its option OWNERS excludes.
@@ -35,6 +37,13 @@ func (v *Verifier) HasRowsOfOthers(ctx context.Context, t *ddl.Table, owner iden
 	bool, error,
 ) {
 	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Except: owner})
+}
+
+// HasRowsOfActiveOthers is HasRowsOfOthers without the rows of dropped users and groups.
+func (v *Verifier) HasRowsOfActiveOthers(ctx context.Context, t *ddl.Table, owner ident.UserID) (
+	bool, error,
+) {
+	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Except: owner, SkipDropped: true})
 }
 
 func (v *Verifier) hasRows(ctx context.Context, t *ddl.Table, search ownerSearch) (bool, error) {
@@ -73,8 +82,12 @@ func (v *Verifier) searchOwners(
 			if err != nil {
 				return err
 			}
-			if len(owners) > 0 {
-				return emit(struct{}{})
+			for _, o := range owners {
+				if dropped, err := v.IsDropped(o.owner); err != nil {
+					return err
+				} else if !dropped || !search.SkipDropped {
+					return emit(struct{}{})
+				}
 			}
 		}
 	}

@@ -41,6 +41,8 @@ type Dependencies struct {
 	Nodes   *remote.Nodes
 	Cold    table.Cold // nil if there are no cold rows
 	Checks  Evaluator
+	// IsDropped reports whether a user, or a group of one of this node's shards, was dropped.
+	IsDropped func(ident.UserID) (bool, error)
 }
 
 // Violation is a row that does not satisfy a constraint.
