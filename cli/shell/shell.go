@@ -84,6 +84,7 @@ type Shell struct {
 	client *client.Client
 
 	split     Splitter
+	dump      mysqldumpGuard
 	held      []Statement // of a transaction that has no end yet
 	names     vocabulary
 	namespace string // set by USE
@@ -187,7 +188,7 @@ func (s *Shell) Run(ctx context.Context) error {
 // statement needs no semicolon.
 func (s *Shell) read(ctx context.Context) error {
 	for !s.leaving {
-		line, err := s.opts.Lines.ReadLine(s.prompt())
+		line, err := s.readLine()
 		switch {
 		case errors.Is(err, ErrInterrupt):
 			s.interruptedPrompt(line)

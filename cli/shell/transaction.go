@@ -12,6 +12,8 @@ func (s *Shell) take(ctx context.Context, st Statement) error {
 	word := firstWord(st.Text)
 	begins := word == "BEGIN" || word == "START"
 	switch {
+	case len(s.held) == 0 && s.dump.table != "":
+		return s.dropForDump(ctx, s.query(st))
 	case len(s.held) == 0 && !begins:
 		return s.run(ctx, s.query(st))
 	case word == "ROLLBACK":

@@ -1,0 +1,32 @@
+package main_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+)
+
+func TestKalam_mysqldump_keeps_other_owners(t *testing.T) {
+	t.Parallel()
+	s := testkit.Start(t)
+	s.Process(t) // the names are fixed, so the server must be the test's own
+	k := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
+	dumpOf := func(table string) string {
+		return strings.ReplaceAll("USE app;\nDROP TABLE IF EXISTS `?`;\n"+
+			"/*!40101 SET @saved_cs_client     = @@character_set_client */;\n"+
+			"CREATE TABLE `?` (id INT PRIMARY KEY);\nINSERT INTO `?` VALUES (1);\n", "?", table)
+	}
+	dump := dumpOf("a") + dumpOf("b")
+	k.want(0, "", "", "CREATE NAMESPACE app; CREATE SHARED TABLE app.news (id INT PRIMARY KEY);"+dump+dump)
+	k.want(0, "", "", "CREATE USER 'ana' WITH PASSWORD 'a long password'; INSERT INTO app.a VALUES (77);"+
+		"EXECUTE AS USER 'ana' (INSERT INTO app.b VALUES (88))")
+	k.want(1, "", "app.b has rows of other", dump, "-f", "-")
+	k.want(0, "77", "", "SELECT id FROM app.a")
+	k.want(0, "88", "", "SELECT id FROM app.*.b")
+	k.want(0, "", "", dumpOf("added"))
+
+	k.want(1, "", "NOT_EMPTY", "DROP USER 'ana';"+dump) // only the server sees her rows now
+	k.want(0, "app.b dropped", "", "USE app;\nDROP TABLE IF EXISTS `a`;\nDROP TABLE IF EXISTS `b`;\n")
+}

@@ -1,0 +1,92 @@
+package shell
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// A mysqldump has one owner's rows, but its DROP TABLE removes those of all. The server recognizes
+// a dump by the settings in its /*! comments, which the shell does not send.
+
+var dumpDropLine = regexp.MustCompile("^DROP TABLE IF EXISTS (" + sqltext.QuotedName + ");$")
+
+// mysqldumpGuard recognizes a dump's DROP TABLE by the /*! comment in the next line. Unlike the
+// header, that is also written with --compact.
+type mysqldumpGuard struct {
+	table   string // that a dump drops in the current line, or ""
+	checked string // the last namespace that had no rows of other owners
+
+	hasNext bool
+	next    string
+	nextErr error
+}
+
+func (s *Shell) readLine() (line string, err error) {
+	g := &s.dump
+	if line, err = g.next, g.nextErr; !g.hasNext {
+		line, err = s.opts.Lines.ReadLine(s.prompt())
+	}
+	g.table, g.hasNext = "", false
+	if m := dumpDropLine.FindStringSubmatch(line); m != nil && err == nil && !s.opts.Interactive {
+		g.hasNext = true
+		if g.next, g.nextErr = s.opts.Lines.ReadLine(""); strings.HasPrefix(g.next, "/*!") {
+			g.table = sqltext.Unquote(m[1])
+		}
+	}
+	return line, err
+}
+
+// dropForDump runs a dump's DROP TABLE on behalf of one owner, so that the server refuses to remove
+// the rows of others, including those that the caller can't read.
+func (s *Shell) dropForDump(ctx context.Context, q query) error {
+	if s.target.As != "" || s.group != "" || s.namespace == "" {
+		return s.run(ctx, q)
+	}
+	if err := s.checkDumpTarget(ctx); err != nil {
+		return s.refuse(err)
+	}
+	caller, err := s.client.Query(ctx, "SELECT CURRENT_USER()")
+	if err != nil {
+		return s.refuse(err)
+	}
+	q.sql = "EXECUTE AS USER " + sqltext.String(caller.Rows[0].Text(0)) + " (" + q.sql + ")"
+	return s.run(ctx, q)
+}
+
+// checkDumpTarget fails before a dump replaces its first table in a namespace that has rows of
+// other owners. It checks all tables, because the rest of the dump has not been read yet.
+func (s *Shell) checkDumpTarget(ctx context.Context) error {
+	if s.dump.checked == s.namespace {
+		return nil
+	}
+	const name, kind = 1, 2 // columns of SHOW TABLES
+	ns := sqltext.Ident(s.namespace)
+	isDropped := func(t client.Row) bool { return strings.EqualFold(t.Text(name), s.dump.table) }
+	tables, err := s.client.Query(ctx, "SHOW TABLES IN "+ns)
+	if err != nil || !slices.ContainsFunc(tables.Rows, isDropped) {
+		return err
+	}
+	for _, t := range tables.Rows {
+		if t.Text(kind) != "USER" {
+			continue
+		}
+		others, err := s.client.Query(ctx, "SELECT 1 FROM "+ns+".*."+sqltext.Ident(t.Text(name))+
+			" WHERE _owner <> CURRENT_USER() LIMIT 1")
+		if err != nil {
+			return err
+		}
+		if len(others.Rows) > 0 {
+			return fault.New(fault.NotEmpty, "table %s.%s has rows of other users or groups, which this "+
+				"mysqldump may remove; load it into a new namespace, or first drop the tables that it "+
+				"replaces", s.namespace, t.Text(name))
+		}
+	}
+	s.dump.checked = s.namespace
+	return nil
+}
