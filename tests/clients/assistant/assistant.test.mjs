@@ -516,6 +516,26 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     assert.deepEqual(provider.calls, []);
   });
 
+  await step("stop ends a turn that has no run, is final, and refunds once", async () => {
+    const db = createClient({ url: server.url, namespace: "app" });
+    t.after(() => db.close());
+    await db.signInAsGuest();
+    const credits = async () => (await db.query("SELECT credits FROM wallet")).rows[0].credits;
+    const runs = (flow) => server.rows(`SELECT run_id FROM system.flow_runs WHERE flow = '${flow}' AND status IN ('running', 'waiting')`);
+    await db.call("app.open_wallet");
+    await db.call("app.ask", ["This one loses its run"]);
+    await provider.nextCall();
+    for (const run of await runs("app.answer")) await server.sql(`CANCEL FLOW RUN '${run.run_id}'`);
+    await db.query("UPDATE turns SET stopping = TRUE");
+    await db.query("UPDATE turns SET label = 'starts a second run of app.stop'");
+    await assert.rejects(db.query("UPDATE turns SET stopping = FALSE"), { code: "PERMISSION_DENIED" });
+    await until(async () => (await credits()) > 95 && (await runs("app.stop")).length === 0, "the refund");
+    assert.equal(await credits(), 100);
+    await db.call("app.ask", ["The next one"]);
+    (await provider.nextCall()).finish("Answered.");
+    await until(async () => (await credits()) === 99, "the charge");
+  });
+
   await step("a turn that expires is refunded if its run was cancelled, and otherwise charged", async () => {
     const expire = project.read("schema.sql").match(/FLOW app.expire [^]*?false\)/)[0];
     await server.sql(`CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);

@@ -38,6 +38,7 @@ CREATE FULLTEXT INDEX by_words ON app.turns (question, answer);
 CREATE VECTOR INDEX by_meaning ON app.turns (meaning);
 REVOKE INSERT, UPDATE ON app.turns FROM user;
 GRANT UPDATE (stopping, label, undone) ON app.turns TO user;
+CREATE POLICY stop_is_final ON app.turns FOR UPDATE CHECK (NEW.stopping OR NOT OLD.stopping);
 CREATE POLICY finished ON app.turns FOR DELETE -- an open answer holds a copy of other turns
   CHECK (OLD.state <> 'pending' AND NOT EXISTS (SELECT 1 FROM app.turns t WHERE t.state = 'pending'));
 
@@ -57,8 +58,7 @@ CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces
   UPDATE wallet SET credits = credits - 5;
   DELETE FROM turns WHERE chat = chat_id AND id >= replaces;
   STEP opened SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
-  INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80))
-    ON DUPLICATE KEY UPDATE asked_at = NOW(3);
+  INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80)) ON DUPLICATE KEY UPDATE asked_at = NOW(3);
   INSERT INTO turns (chat, question, file, cost) VALUES (STEP.opened.id, prompt, attachment, 5) RETURNING chat);
 GRANT EXECUTE ON PROCEDURE app.send TO user;
 
@@ -129,7 +129,9 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
        1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
 ) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
 
--- Ends a turn that is still open after an hour, for example because you cancelled its run.
+-- These end a turn that has no run, as after a restore or CANCEL FLOW RUN. A run that is only late still charges.
+CREATE FLOW app.stop ON INSERT, UPDATE OF app.turns WHEN NEW.stopping AND NEW.state = 'pending'
+  DO (WAIT '10s'; CALL app.settle(NEW.id, 'stopped', 0)) WITH (keep_texts = false);
 CREATE FLOW app.expire ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0)) WITH (keep_texts = false);
 
 -- The page blanks a turn or chat before deleting it: a deleted row keeps its last committed texts for a day.

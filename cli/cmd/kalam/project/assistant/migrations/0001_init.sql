@@ -55,6 +55,7 @@ GRANT UPDATE (`title`) ON `app`.`chats` TO user;
 REVOKE INSERT, UPDATE ON `app`.`turns` FROM user;
 GRANT UPDATE (`label`, `stopping`, `undone`) ON `app`.`turns` TO user;
 CREATE POLICY `finished` ON `app`.`turns` FOR DELETE TO user, reader, writer, admin CHECK (OLD.state <> 'pending' AND NOT EXISTS (SELECT 1 FROM turns t WHERE t.state = 'pending'));
+CREATE POLICY `stop_is_final` ON `app`.`turns` FOR UPDATE TO user, reader, writer, admin CHECK (NEW.stopping OR NOT OLD.stopping);
 REVOKE INSERT, UPDATE, DELETE ON `app`.`wallet` FROM user;
 CREATE PROCEDURE app.add_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Adds a note or task to the list.'
   DO (INSERT INTO notes (title) VALUES (note) RETURNING title);
@@ -89,8 +90,7 @@ CREATE PROCEDURE app.send(prompt TEXT, chat_id BIGINT, attachment TEXT, replaces
   UPDATE wallet SET credits = credits - 5;
   DELETE FROM turns WHERE chat = chat_id AND id >= replaces;
   STEP opened SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
-  INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80))
-    ON DUPLICATE KEY UPDATE asked_at = NOW(3);
+  INSERT INTO chats (id, opening) VALUES (STEP.opened.id, LEFT(prompt, 80)) ON DUPLICATE KEY UPDATE asked_at = NOW(3);
   INSERT INTO turns (chat, question, file, cost) VALUES (STEP.opened.id, prompt, attachment, 5) RETURNING chat);
 
 CREATE PROCEDURE app.settle(turn BIGINT, outcome TEXT, price INT) DO (
@@ -99,6 +99,9 @@ CREATE PROCEDURE app.settle(turn BIGINT, outcome TEXT, price INT) DO (
   UPDATE turns SET state = outcome, cost = price WHERE id = turn AND (state = 'pending' OR price > 0));
 
 USE `app`;
+CREATE FLOW `app`.`stop` ON INSERT, UPDATE OF app.turns WHEN NEW.stopping AND NEW.state = 'pending'
+  DO (WAIT '10s'; CALL app.settle(NEW.id, 'stopped', 0)) WITH (keep_texts = false);
+
 CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
   STEP reply GENERATE USING chat MESSAGES (
     WITH recent AS ( -- the chat's last turns, except those that failed without calling a tool
