@@ -558,6 +558,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.page.goto("about:blank");
     await server.kill();
     rmSync(join(server.dir, "data"), { recursive: true });
+    server.env.KALAMDB_AUTH_RESTORE_WAIT = "0s"; // no restore will follow
     await server.run();
     await migrate();
     await ana.page.goto(appUrl);
