@@ -249,7 +249,11 @@ func (s *shard) changeRows(
 	first clock.Seq,
 ) ([]live.Change, error) {
 	lasts := lastOfRows(c.Writes)
-	list := make([]live.Change, 0, len(c.Writes))
+	n := len(c.Writes)
+	for n > 0 && !changes(c.Writes[n-1].Op) { // conditions come last
+		n--
+	}
+	list := make([]live.Change, 0, n)
 	for i := range c.Writes {
 		w := &c.Writes[i]
 		if !changes(w.Op) {

@@ -231,7 +231,8 @@ func (w *Writer) unreferred(ctx context.Context, st *Statement, pending *writese
 		if !t.Refers() {
 			continue
 		}
-		r := referrers{Writer: w, st: st, pending: pending, table: t, owner: file.User, file: id}
+		// With a copy, the Statement of every other write stays on the stack.
+		r := referrers{Writer: w, st: new(*st), pending: pending, table: t, owner: file.User, file: id}
 		found, err := r.inPending()
 		if err == nil && !found && seq != 0 {
 			found, err = r.inStored(ctx)

@@ -145,7 +145,7 @@ func (t *Tables) outcome(ctx context.Context, c *command.Command) (apply.Outcome
 
 // Planned returns writes as a command has them. They are to be on one shard.
 func Planned(writes []writeset.Write) []command.Write {
-	list := make([]command.Write, len(writes))
+	list := make([]command.Write, len(writes), len(writes)+1) // most commands get a condition
 	for i := range writes {
 		w := &writes[i]
 		list[i] = command.Write{
