@@ -160,6 +160,15 @@ func (f *shardFlush) changedOwners(ctx context.Context, since clock.Seq) (
 	}
 	v := f.DB.View()
 	defer v.Release()
+	shard, err := f.Wiring.Machine.Partition(f.job.Shard)
+	if err != nil {
+		return nil, err
+	}
+	if end, err := apply.Settled(v, shard, since+1); err != nil {
+		return nil, err
+	} else if end > since+1 { // a restart has skipped these seqs
+		since = end
+	}
 	for since < f.next.Seq {
 		page, err := journal.ReadOf(ctx, v, since, pageOwners, collect)
 		if err != nil {
