@@ -34,6 +34,9 @@ func (r *restoring) refuseStrangers(f *filling) error {
 	}
 	taken := make(map[string]bool) // an account without rows can still be a member of groups
 	if r.Scope == (Scope{}) {
+		if err := r.refuseErasedStrangers(f, signedUp); err != nil {
+			return err
+		}
 		_, accounts, err := r.existing(f.ctx, catalog.KeptUsers)
 		if err != nil {
 			return err
@@ -48,16 +51,34 @@ func (r *restoring) refuseStrangers(f *filling) error {
 		if !logged { // the entry has expired, or is still to be written
 			stranger = u.Role == ident.RoleUser && u.Secret != ""
 		}
-		if !stranger || !u.Created.After(r.as) || u.Deleted != nil {
+		if !stranger || !u.Created.After(r.as) { // a dropped account counts, since it can return
 			return nil
 		}
 		if found, err := f.hasOlderRows(v, u); err != nil || !found && !taken[string(u.ID)] {
 			return err
 		}
 		return fault.New(fault.AlreadyExists, "user %s signed up after the restored moment, and would "+
-			"get the data of an earlier owner; if both are the same person, add WITH DROPPED USERS, and "+
-			"otherwise drop that account or restore into an empty server", u.ID)
+			"get the data of an earlier owner; on a new server, start again with an empty data "+
+			"directory; otherwise lock the account unless it is that owner's, and add WITH DROPPED USERS",
+			u.ID)
 	})
+}
+
+// refuseErasedStrangers fails if a database that is unrelated to the backup has had sign-ups and
+// erasures. The erasure of a stranger would also remove the restored user with that id.
+func (r *restoring) refuseErasedStrangers(f *filling, signedUp map[ident.UserID]time.Time) error {
+	own, err := r.Erasures.List(f.ctx)
+	if related := r.gone.reused != nil; err != nil || related || len(own.Erased) == 0 {
+		return err
+	}
+	for _, at := range signedUp {
+		if !at.IsZero() {
+			return fault.New(fault.NotEmpty, "this server has had sign-ups and erasures, which would "+
+				"also erase the backup's users with the same ids; start again with an empty data "+
+				"directory, or add WITH DROPPED USERS to accept that")
+		}
+	}
+	return nil
 }
 
 // laterAccounts returns the ids that the audit log shows as taken after the restored moment, each

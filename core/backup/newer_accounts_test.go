@@ -42,10 +42,19 @@ func TestRestore_refusesAnIDThatAStrangerTook(t *testing.T) {
 	s.run(user("ghost"), "INSERT INTO app.t VALUES (1)")
 	s.job(backUpAll)
 
+	spoiled := start(t, safe, o)
+	signUp(spoiled, "early")
+	erasure := spoiled.run(root, "ERASE USER 'early'").Rows[0]
+	spoiled.run(root, "WAIT FOR JOB '"+erasure[len(erasure)-1].Str()+"'")
+	spoiled.wantJob(restoreEverything, "failed", "sign-ups and erasures")
+
 	fresh := start(t, safe, o)
 	signUp(fresh, "rowless")
 	fresh.wantJob(restoreEverything, "failed", "user rowless signed up")
 	fresh.wantJob(restoreEverything+" WITH DROPPED USERS", "completed")
+	if rows := fresh.run(user("early"), "SELECT id FROM app.t").Rows; len(rows) != 1 {
+		t.Errorf("early has the rows %v", rows)
+	}
 
 	s.run(root, "DROP TABLE app.t")
 	testkit.Eventually(t, "the removal of the rows", func() bool { return len(s.Backups().Catalog.Snapshot().All()) == 0 })
@@ -56,5 +65,7 @@ func TestRestore_refusesAnIDThatAStrangerTook(t *testing.T) {
 	s.wantCode(user("ghost"), fault.TableNotFound, "SELECT * FROM app.t")
 	s.job("RESTORE TABLE app.t AS app.copy FROM STORAGE safe")
 	s.run(root, "DROP USER 'ghost'")
-	s.job(restore)
+	s.wantJob(restore, "failed", "user ghost signed up")
+	s.run(root, "RESTORE USER 'ghost'; ALTER USER 'ghost' ACCOUNT LOCK")
+	s.job(restore + " WITH DROPPED USERS")
 }

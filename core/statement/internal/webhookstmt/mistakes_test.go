@@ -137,5 +137,6 @@ func TestWebhook_paymentsWithoutAUser(t *testing.T) {
 	f.Complete("RESTORE NAMESPACE app AS copy FROM STORAGE safe")
 	f.Run(root, "CREATE OR REPLACE WEBHOOK payments VERIFY stripe SECRET 'whsec_...' CALL copy.paid")
 	pay("handled", 5, "paid", `"alice"`)
+	f.Run(root, "GRANT SELECT ON copy.wallets TO user") // the copy of a STRICT namespace is closed
 	f.Want(alice, "500", "SELECT cents FROM copy.wallets")
 }
