@@ -292,7 +292,10 @@ func (w *textWriter) open(ctx context.Context) error {
 	if err := w.checkRow(ctx); err != nil {
 		return err
 	}
-	return w.pinRow(ctx)
+	if err := w.pinRow(ctx); err != nil {
+		return err
+	}
+	return w.keepImportedText(ctx)
 }
 
 func (w *textWriter) reset(ctx context.Context, text string) error {

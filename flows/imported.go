@@ -2,11 +2,15 @@ package flows
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -25,7 +29,7 @@ func (f *Flow) noteImport(v *Version, t *ddl.Table, e *event) {
 	case mark == importmark.Owner:
 		e.Imported = true
 	case mark == importmark.File, mark == importmark.OwnFile && isPrivate(t, e.Owner):
-		e.Imported = f.overwrites(v, t, e.New)
+		e.Imported, e.FromFile = f.overwrites(v, t, e.New), true
 	}
 }
 
@@ -38,8 +42,8 @@ func isPrivate(t *ddl.Table, owner ident.UserID) bool {
 // markLife is how long a shard keeps the record of a request, and so the mark of an import.
 const markLife = 24 * time.Hour
 
-var errMayBeImported = errors.New("the row was inserted over a day ago with a text that this flow " +
-	"would overwrite, and may come from an import; RETRY FLOW RUN overwrites it")
+var errMayBeImported = errors.New("the row was inserted over a day ago with a text that this " +
+	"flow would overwrite, and may come from an import; RETRY FLOW RUN overwrites it")
 
 // mayBeImported reports whether a run would overwrite the text of a new row whose mark has expired.
 func (p *events) mayBeImported(v *Version, t *ddl.Table, e *event) bool {
@@ -58,7 +62,43 @@ func (f *Flow) overwrites(v *Version, t *ddl.Table, values record) bool {
 			return false
 		}
 		c := &t.Columns[t.Column(s.Column)]
-		text := values[c.Name].textual()
-		return text != "" && (c.Default == nil || text != c.Default.Text)
+		return isAnswer(c, values[c.Name].textual())
 	})
+}
+
+func isAnswer(c *ddl.Column, text string) bool {
+	return text != "" && (c.Default == nil || text != c.Default.Text)
+}
+
+// keepImportedText returns errRowGone if an imported row has started the run, and the step's row
+// was imported with an answer too. It finds the answers that overwrites can't see: those in another
+// row, and those of a flow that RUN FLOW starts.
+func (w *textWriter) keepImportedText(ctx context.Context) error {
+	if !w.run.Event.FromFile {
+		return nil
+	}
+	s := w.stream
+	t, err := streamTable(s.Catalog.Snapshot(), w.run.namespace(), w.target)
+	if err != nil || t.Column(w.target.Column) < 0 {
+		return err
+	}
+	cells, err := w.readColumns(ctx, w.target.Column, system.ColSeq)
+	if err != nil || !isAnswer(&t.Columns[t.Column(w.target.Column)], cells[0].textual()) {
+		return err
+	}
+	seq, err := cells[1].value()
+	if err != nil {
+		return err
+	}
+	part, err := s.Feed.Machine.Partition(s.id)
+	if err != nil {
+		return err
+	}
+	v := s.DB.View()
+	defer v.Release()
+	depth, err := commit.DepthAt(v, part, clock.Seq(seq.Int()))
+	if err == nil && depth < 0 {
+		return errRowGone
+	}
+	return err
 }

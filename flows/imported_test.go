@@ -57,6 +57,34 @@ func TestImport_ofAFileFillsOnlyMissingAnswers(t *testing.T) {
 	a.answers(user("alice"), 1, "New.|stop 10 5 0")
 }
 
+func TestImport_ofFilesKeepsAnswersInAnotherTable(t *testing.T) {
+	t.Parallel()
+	const steps = `GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content) INTO replies.body WHERE id = %[1]s;
+		UPDATE asks SET outcome = 'done' WHERE id = %[1]s`
+	for name, flows := range map[string]string{
+		"directly": "CREATE FLOW shop.answer ON INSERT OF shop.asks DO (" + fmt.Sprintf(steps, "NEW.id") + ")",
+		"through RUN FLOW": "CREATE FLOW shop.reply ON RUN DO (" + fmt.Sprintf(steps, "EVENT.ask") + `);
+			CREATE FLOW shop.answer ON INSERT OF shop.asks DO (RUN FLOW shop.reply WITH (ask = NEW.id))`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, alice := openAssistant(t, -1, nil), user("alice")
+			a.provider.Respond(func(modeltest.Request) modeltest.Reply { return says("New.") })
+			a.run(root, "CREATE TABLE shop.replies (id INT PRIMARY KEY, body TEXT);"+flows)
+			a.run(alice, "INSERT INTO shop.replies VALUES (3, 'Thinking...')")
+			for i, sql := range []string{"INSERT INTO shop.replies VALUES (1, 'Because.'), (2, NULL), (4, 'Old.')",
+				"INSERT INTO shop.asks (id) VALUES (1), (2), (3)"} {
+				if err := a.request(alice, engine.Request{SQL: sql, RequestID: fmt.Sprint("kalam-import-", i)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			a.run(alice, askSQL(4)) // not imported, so it asks for a new answer
+			a.eventually(alice, "SELECT COUNT(outcome) FROM shop.asks", "4")
+			a.expect(alice, "SELECT body FROM shop.replies ORDER BY id", "Because. New. New. New.")
+		})
+	}
+}
+
 func TestImport_needsTheRightToImport(t *testing.T) {
 	t.Parallel()
 	a := &assistant{provider: modeltest.Start(t)}

@@ -151,7 +151,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 func (t *stream) newChild(r *run, f *Flow, id string) *run {
 	child := f.run(id, event{Seq: r.Event.Seq, Owner: r.Event.Owner,
 		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted,
-		Undo: r.Event.Undo, Imported: r.Event.Imported})
+		Undo: r.Event.Undo, Imported: r.Event.Imported, FromFile: r.Event.FromFile})
 	child.Parent, child.Erased = r.ID, r.Erased
 	return child
 }

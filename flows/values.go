@@ -24,6 +24,8 @@ type event struct {
 	Depth  int           `json:"depth,omitempty"` // see depth.go
 	// Imported is set if the change brings a row that has been answered; see noteImport.
 	Imported bool `json:"imported,omitempty"`
+	// FromFile is set if the change is a row of kalam import; see keepImportedText.
+	FromFile bool `json:"from_file,omitempty"`
 	// Adopted is set by a restore that gave the run to a group created after Seq: the group's start.
 	Adopted clock.Seq `json:"adopted,omitempty"`
 
