@@ -47,6 +47,7 @@ var operations = map[string]operation{
 	"shard record keyBarrier":  {dialect.ClusterUpgrade, "workloads/model/jobs.go"},
 	"shard record keyAttempt":  {dialect.ClusterSplit, "harness/split.go"},
 	"shard record keyReadMark": {dialect.Insert, "workloads/consistency/numbering.go"},
+	"shard record keyRemoval":  {dialect.EraseUser, "workloads/model/owners.go"},
 	"shard record keyIntent":   {dialect.Call, "workloads/features/procedures.go"},
 	"shard record keyResolved": {dialect.Call, "workloads/features/procedures.go"},
 	"shard record keyDecision": {dialect.Call, "workloads/features/procedures.go"},
