@@ -27,6 +27,9 @@ func (w *writer) assign(i int, v value.Value) (value.Value, error) {
 	if w.x.Env.Zone() != nil {
 		v = applyZone(w.x.Env, c.Type.Kind, v)
 	}
+	if w.x.Env.MySQL != nil && v.Kind() == value.Text && c.Type.IsBits() {
+		v = value.NewString(value.Bytes, v.Str()) // '1' is 49; other clients send numbers as text
+	}
 	v, err := c.Assign(v)
 	return v, w.blame(c.Name, err)
 }

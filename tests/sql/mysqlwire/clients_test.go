@@ -90,6 +90,19 @@ func TestTypes_bitAndSerial(t *testing.T) {
 	}
 }
 
+// MariaDB's mysqldump writes a BIT value as a plain string of its bytes.
+func TestTypes_bitFromAString(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE TABLE t (id INT PRIMARY KEY, flags BIT(8), active BIT(1), other BIT(3) DEFAULT b'101')")
+	mustExec(t, db, "INSERT INTO t (id, flags, active) VALUES (1, '1', '\x01'), (2, NULL, '\\0')")
+	mustExec(t, db, "UPDATE t SET flags = '7' WHERE id = 2")
+	got := firstRow(t, db, "SELECT GROUP_CONCAT(flags + 0, ' ', active + 0, ' ', other + 0 ORDER BY id) FROM t")
+	if want := "49 1 5,55 0 5"; got[0] != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
 // Django sends these for Trunc on a TimeField and for QuerySet.explain.
 func TestQueries_formatOfTimeAndOfPlan(t *testing.T) {
 	t.Parallel()
