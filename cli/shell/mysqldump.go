@@ -12,7 +12,8 @@ import (
 )
 
 // A mysqldump has one owner's rows, but its DROP TABLE removes those of all. The server recognizes
-// a dump by the settings in its /*! comments, which the shell does not send.
+// a dump by the settings in its /*! comments, which the shell does not send. Most dumps also have
+// LOCK TABLES, at which the shell would stop after it has dropped the first table.
 
 var dumpDropLine = regexp.MustCompile("^DROP TABLE IF EXISTS (" + sqltext.QuotedName + ");$")
 
@@ -20,7 +21,7 @@ var dumpDropLine = regexp.MustCompile("^DROP TABLE IF EXISTS (" + sqltext.Quoted
 // header, that is also written with --compact.
 type mysqldumpGuard struct {
 	table   string // that a dump drops in the current line, or ""
-	checked string // the last namespace that had no rows of other owners
+	checked string // the last namespace that had no rows
 
 	hasNext bool
 	next    string
@@ -59,8 +60,8 @@ func (s *Shell) dropForDump(ctx context.Context, q query) error {
 	return s.run(ctx, q)
 }
 
-// checkDumpTarget fails before a dump replaces its first table in a namespace that has rows of
-// other owners. It checks all tables, because the rest of the dump has not been read yet.
+// checkDumpTarget fails before a dump replaces its first table in a namespace that has rows. It
+// checks all tables, because the rest of the dump has not been read yet.
 func (s *Shell) checkDumpTarget(ctx context.Context) error {
 	if s.dump.checked == s.namespace {
 		return nil
@@ -73,18 +74,18 @@ func (s *Shell) checkDumpTarget(ctx context.Context) error {
 		return err
 	}
 	for _, t := range tables.Rows {
-		if t.Text(kind) != "USER" {
+		prefix, hasRows := map[string]string{"USER": ns + ".*.", "SHARED": ns + "."}[t.Text(kind)]
+		if !hasRows {
 			continue
 		}
-		others, err := s.client.Query(ctx, "SELECT 1 FROM "+ns+".*."+sqltext.Ident(t.Text(name))+
-			" WHERE _owner <> CURRENT_USER() LIMIT 1")
+		found, err := s.client.Query(ctx, "SELECT 1 FROM "+prefix+sqltext.Ident(t.Text(name))+" LIMIT 1")
 		if err != nil {
 			return err
 		}
-		if len(others.Rows) > 0 {
-			return fault.New(fault.NotEmpty, "table %s.%s has rows of other users or groups, which this "+
-				"mysqldump may remove; load it into a new namespace, or first drop the tables that it "+
-				"replaces", s.namespace, t.Text(name))
+		if len(found.Rows) > 0 {
+			return fault.New(fault.NotEmpty, "table %s.%s has rows, which this mysqldump may remove; load "+
+				"it with the program mysql, or first drop the tables that it replaces",
+				s.namespace, t.Text(name))
 		}
 	}
 	s.dump.checked = s.namespace

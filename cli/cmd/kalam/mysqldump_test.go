@@ -19,14 +19,16 @@ func TestKalam_mysqldump_keeps_other_owners(t *testing.T) {
 			"CREATE TABLE `?` (id INT PRIMARY KEY);\nINSERT INTO `?` VALUES (1);\n", "?", table)
 	}
 	dump := dumpOf("a") + dumpOf("b")
-	k.want(0, "", "", "CREATE NAMESPACE app; CREATE SHARED TABLE app.news (id INT PRIMARY KEY);"+dump+dump)
-	k.want(0, "", "", "CREATE USER 'ana' WITH PASSWORD 'a long password'; INSERT INTO app.a VALUES (77);"+
+	k.want(0, "", "", "CREATE NAMESPACE app; CREATE SHARED TABLE app.news (id INT PRIMARY KEY);"+dump)
+	k.want(1, "", "app.a has rows", dump, "-f", "-")
+	k.want(0, "", "", "DELETE FROM app.a; DELETE FROM app.b; INSERT INTO app.news VALUES (77)")
+	k.want(1, "", "app.news has rows", dump, "-f", "-")
+	k.want(0, "", "", "DELETE FROM app.news; CREATE USER 'ana' WITH PASSWORD 'a long password';"+
 		"EXECUTE AS USER 'ana' (INSERT INTO app.b VALUES (88))")
-	k.want(1, "", "app.b has rows of other", dump, "-f", "-")
-	k.want(0, "77", "", "SELECT id FROM app.a")
+	k.want(1, "", "app.b has rows", dump, "-f", "-")
 	k.want(0, "88", "", "SELECT id FROM app.*.b")
-	k.want(0, "", "", dumpOf("added"))
+	k.want(0, "", "", dumpOf("added")+"DELETE FROM added")
 
-	k.want(1, "", "NOT_EMPTY", "DROP USER 'ana';"+dump) // only the server sees her rows now
+	k.want(1, "", "owners other than", "DROP USER 'ana';"+dump) // only the server sees her rows now
 	k.want(0, "app.b dropped", "", "USE app;\nDROP TABLE IF EXISTS `a`;\nDROP TABLE IF EXISTS `b`;\n")
 }
