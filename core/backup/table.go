@@ -144,9 +144,28 @@ func (b *Backups) restoreTable(ctx context.Context, r *Restore, w *job.Work) (er
 		return fault.Wrap(fault.CodeOf(err), err, "table %s was restored, but some of its deleted "+
 			"files were not (RESTORE NAMESPACE ... AS has them)", r.tableName())
 	}
+	if w.Params[paramBackupJob] != "" && !r.isCopy() {
+		run.backUpAgain(ctx, r)
+	}
 	w.Say("table %s restored as of %s: %d row versions%s", r.tableName(), formatTime(run.as), rows,
 		run.warnings())
 	return nil
+}
+
+// backUpAgain starts a second increment, because the one that the restore has taken is now the
+// newest backup, and lacks the table's rows. It does not wait, since backups queue behind this job.
+func (r *restoring) backUpAgain(ctx context.Context, request *Restore) {
+	var id string
+	m, err := r.findTableMoment(ctx, request)
+	if err == nil && len(m.lineages) > 0 {
+		id, err = m.extendNewest(ctx)
+	}
+	switch {
+	case err != nil:
+		r.notef("warning: the newest backup lacks the restored rows, so take another (%v)", err)
+	case id != "":
+		r.notef("job %s backs up the restored table", id)
+	}
 }
 
 // resumeTable continues after an attempt that has published t.

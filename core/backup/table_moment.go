@@ -182,7 +182,7 @@ func (m *tableMoment) advice() string {
 
 // startIncrement starts an incremental backup if no backup covers the moment, and returns its job.
 func (m *tableMoment) startIncrement(ctx context.Context) (string, error) {
-	r, until := m.request, m.request.Until
+	until := m.request.Until
 	if m.before != 0 {
 		until = m.before.Time()
 	} else if !m.Alone || until.After(m.Clock.Time()) { // a cluster can't stop inside an increment
@@ -194,6 +194,12 @@ func (m *tableMoment) startIncrement(ctx context.Context) (string, error) {
 	if len(m.lineages) == 0 || slices.ContainsFunc(m.lineages, covers) {
 		return "", nil
 	}
+	return m.extendNewest(ctx)
+}
+
+// extendNewest starts an increment of the newest backup, and returns its job.
+func (m *tableMoment) extendNewest(ctx context.Context) (string, error) {
+	r := m.request
 	newest := slices.MaxFunc(m.lineages, func(a, b *openLineage) int { return a.At.Compare(b.At) })
 	started, err := m.Start(ctx, session.Identity{Caller: r.By, Role: ident.RoleDBA}, Wanted{
 		Scope: newest.Scope, Storage: r.Storage, Path: r.Path, Incremental: true,

@@ -78,6 +78,26 @@ func TestRestoreTable_undoesAnAccident(t *testing.T) {
 	}
 }
 
+func TestRestoreTable_isInTheNewestBackup(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := start(t, place, engine.Options{})
+	s.schema()
+	s.change(storetest.Seed(t), 20)
+	s.job(backUpAll)
+	want := s.all("chat")
+	s.run(root, "DROP TABLE chat.messages")
+	_, message := s.job(restoreMessages)
+	started := regexp.MustCompile(`job (\S+) backs up`).FindStringSubmatch(message)
+	if started == nil {
+		t.Fatal(message)
+	}
+	s.run(root, "WAIT FOR JOB '"+started[1]+"'")
+	other := start(t, place, engine.Options{})
+	other.job(restoreEverything)
+	other.wantChat(want)
+}
+
 func TestRestoreTable_namesTheMoment(t *testing.T) {
 	t.Parallel()
 	s := start(t, t.TempDir(), engine.Options{})
