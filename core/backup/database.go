@@ -25,6 +25,9 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err := r.findGoneUsers(ctx); err != nil {
 		return err
 	}
+	if err := r.refuseErasedStrangers(ctx); err != nil {
+		return err
+	}
 	was, err := r.tables(r.Scope)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -34,9 +35,6 @@ func (r *restoring) refuseStrangers(f *filling) error {
 	}
 	taken := make(map[string]bool) // an account without rows can still be a member of groups
 	if r.Scope == (Scope{}) {
-		if err := r.refuseErasedStrangers(f, signedUp); err != nil {
-			return err
-		}
 		_, accounts, err := r.existing(f.ctx, catalog.KeptUsers)
 		if err != nil {
 			return err
@@ -65,20 +63,22 @@ func (r *restoring) refuseStrangers(f *filling) error {
 }
 
 // refuseErasedStrangers fails if a database that is unrelated to the backup has had sign-ups and
-// erasures. The erasure of a stranger would also remove the restored user with that id.
-func (r *restoring) refuseErasedStrangers(f *filling, signedUp map[ident.UserID]time.Time) error {
-	own, err := r.Erasures.List(f.ctx)
-	if related := r.gone.reused != nil; err != nil || related || len(own.Erased) == 0 {
+// erasures. The erasure of a stranger would also remove the restored user with that id, and has
+// removed the audit entry by which refuseStrangers could tell.
+func (r *restoring) refuseErasedStrangers(ctx context.Context) error {
+	if related := r.gone.reused != nil; related || r.WithDroppedUsers || r.Scope != (Scope{}) {
+		return nil
+	}
+	own, err := r.Erasures.List(ctx)
+	if err != nil || len(own.Erased) == 0 {
 		return err
 	}
-	for _, at := range signedUp {
-		if !at.IsZero() {
-			return fault.New(fault.NotEmpty, "this server has had sign-ups and erasures, which would "+
-				"also erase the backup's users with the same ids; start again with an empty data "+
-				"directory, or add WITH DROPPED USERS to accept that")
-		}
+	if n, err := signup.Count(r.Tables); err != nil || n == 0 {
+		return err
 	}
-	return nil
+	return fault.New(fault.NotEmpty, "this server has had sign-ups and erasures, which would also "+
+		"erase the backup's users with the same ids; start again with an empty data directory, or "+
+		"add WITH DROPPED USERS to accept that")
 }
 
 // laterAccounts returns the ids that the audit log shows as taken after the restored moment, each

@@ -108,7 +108,7 @@ func Vouch(ctx context.Context, s *Service, dba ident.UserID, u *ddl.User,
 		return nil, err
 	}
 	defer s.creating.release()
-	increment, err := countSignUp(ctx, s.parts.Tables)
+	increment, err := countSignUp(ctx, s.parts.Tables, 1)
 	if err != nil {
 		return nil, err
 	}

@@ -261,8 +261,14 @@ func (s *Service) admitSignUp(ctx context.Context, client, password string) (str
 // on whichever node that ran. A lock on the leader would not survive a change of leader.
 const signUpCounter = "signups"
 
-// countSignUp catches up, and returns the write that increments signUpCounter.
-func countSignUp(ctx context.Context, tables *system.Tables) (writeset.Write, error) {
+// Count returns the value of signUpCounter, which is 0 until somebody has signed up.
+func Count(tables *system.Tables) (n int64, err error) {
+	_, err = tables.Get(catalog.KeptByName("counters"), signUpCounter, &n)
+	return n, err
+}
+
+// countSignUp catches up, and returns the write that adds n to signUpCounter.
+func countSignUp(ctx context.Context, tables *system.Tables, n int64) (writeset.Write, error) {
 	if err := tables.Log.Barrier(ctx, ident.SystemShard); err != nil {
 		return writeset.Write{}, err
 	}
@@ -272,17 +278,17 @@ func countSignUp(ctx context.Context, tables *system.Tables) (writeset.Write, er
 	if err != nil {
 		return writeset.Write{}, err
 	}
-	return counters.Put(signUpCounter, count+1, seq)
+	return counters.Put(signUpCounter, count+n, seq)
 }
 
 // Interrupt makes all sign-ups that are in progress check their ids again.
 func Interrupt(ctx context.Context, tables *system.Tables) error {
 	return system.Retry(ctx, func() error {
-		increment, err := countSignUp(ctx, tables)
+		rewrite, err := countSignUp(ctx, tables, 0) // which changes the counter's seq
 		if err != nil {
 			return err
 		}
-		return tables.Write(ctx, increment)
+		return tables.Write(ctx, rewrite)
 	})
 }
 
@@ -354,7 +360,7 @@ func (s *Service) putExclusively(ctx context.Context, plan accountPlan, also ...
 func (s *Service) planExclusively(ctx context.Context, plan accountPlan, also []furtherWrites) (
 	u *ddl.User, seq clock.Seq, writes []writeset.Write, _ error,
 ) {
-	increment, err := countSignUp(ctx, s.parts.Tables)
+	increment, err := countSignUp(ctx, s.parts.Tables, 1)
 	if err == nil {
 		u, seq, err = plan(ctx)
 	}
