@@ -101,7 +101,7 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 	case errors.Is(err, errRowGone):
 		err = cmp.Or(g.closeParts(ctx, id), g.handOver(finishCancelled))
 		return g.output(finishCancelled, nil), err
-	case ctx.Err() != nil || !t.failsForGood(r, err):
+	case ctx.Err() != nil || errors.Is(err, errRowHasText) || !t.failsForGood(r, err):
 		return nil, err
 	}
 	if unwritten := g.closeParts(ctx, id); unwritten != nil || !g.ContinueOnError {
@@ -214,6 +214,8 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 	g.row.check = g.checkAsker
 	if err = g.row.open(ctx); err == nil && g.Parts != "" && g.TurnStart > 0 {
 		err = g.requireClaim(ctx, g.row)
+	} else if err == nil && g.History == nil && g.Original == nil {
+		err = g.row.keepImportedText(ctx)
 	}
 	if err != nil {
 		return err

@@ -93,6 +93,9 @@ func (t *stream) streamText(ctx context.Context, r *run, id session.Identity, st
 		err = w.open(ctx)
 	}
 	if err == nil {
+		err = w.keepImportedText(ctx)
+	}
+	if err == nil {
 		err = w.reset(ctx, "") // first, since the request may read the column
 	}
 	if err != nil {
@@ -292,10 +295,7 @@ func (w *textWriter) open(ctx context.Context) error {
 	if err := w.checkRow(ctx); err != nil {
 		return err
 	}
-	if err := w.pinRow(ctx); err != nil {
-		return err
-	}
-	return w.keepImportedText(ctx)
+	return w.pinRow(ctx)
 }
 
 func (w *textWriter) reset(ctx context.Context, text string) error {

@@ -5,16 +5,15 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -70,35 +69,31 @@ func isAnswer(c *ddl.Column, text string) bool {
 	return text != "" && (c.Default == nil || text != c.Default.Text)
 }
 
-// keepImportedText returns errRowGone if an imported row has started the run, and the step's row
-// was imported with an answer too. It finds the answers that overwrites can't see: those in another
-// row, and those of a flow that RUN FLOW starts.
+var errRowHasText = errStuck{"the run comes from kalam import, and this step would overwrite a " +
+	"text that may have been imported too; CANCEL FLOW RUN keeps it, and RETRY FLOW overwrites it"}
+
+// keepImportedText fails a run that an imported row has started, before a step streams over an
+// answer that overwrites can't see: in another row, or in a flow that RUN FLOW starts. It fails
+// rather than skips, because later steps would go on to change that row.
 func (w *textWriter) keepImportedText(ctx context.Context) error {
-	if !w.run.Event.FromFile {
+	r := w.run
+	if !r.Event.FromFile || r.checkedImport == r.stepKey() {
 		return nil
 	}
-	s := w.stream
-	t, err := streamTable(s.Catalog.Snapshot(), w.run.namespace(), w.target)
+	t, err := streamTable(w.stream.Catalog.Snapshot(), r.namespace(), w.target)
 	if err != nil || t.Column(w.target.Column) < 0 {
 		return err
 	}
-	cells, err := w.readColumns(ctx, w.target.Column, system.ColSeq)
-	if err != nil || !isAnswer(&t.Columns[t.Column(w.target.Column)], cells[0].textual()) {
-		return err
-	}
-	seq, err := cells[1].value()
+	text, err := w.read(ctx)
 	if err != nil {
 		return err
 	}
-	part, err := s.Feed.Machine.Partition(s.id)
-	if err != nil {
-		return err
+	isPlaceholder := func(s ast.FlowStep) bool { return strings.Contains(s.SQL, quote.String(text)) }
+	if isAnswer(&t.Columns[t.Column(w.target.Column)], text) &&
+		!slices.ContainsFunc(r.of.Steps[:r.Step], isPlaceholder) {
+		r.Event.FromFile = false // so that a retry passes
+		return errRowHasText
 	}
-	v := s.DB.View()
-	defer v.Release()
-	depth, err := commit.DepthAt(v, part, clock.Seq(seq.Int()))
-	if err == nil && depth < 0 {
-		return errRowGone
-	}
-	return err
+	r.checkedImport = r.stepKey() // the next attempt finds the text of this one
+	return nil
 }

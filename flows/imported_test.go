@@ -59,28 +59,31 @@ func TestImport_ofAFileFillsOnlyMissingAnswers(t *testing.T) {
 
 func TestImport_ofFilesKeepsAnswersInAnotherTable(t *testing.T) {
 	t.Parallel()
-	const steps = `GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content) INTO replies.body WHERE id = %[1]s;
-		UPDATE asks SET outcome = 'done' WHERE id = %[1]s`
+	const steps = `UPDATE replies SET tries = tries + 1, body = IF(id = 3, 'Thinking...', body) WHERE id = %[1]s;
+		STEP a GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content) INTO replies.body WHERE id = %[1]s;
+		UPDATE replies SET body = TRIM(STEP.a.text) WHERE id = %[1]s`
 	for name, flows := range map[string]string{
-		"directly": "CREATE FLOW shop.answer ON INSERT OF shop.asks DO (" + fmt.Sprintf(steps, "NEW.id") + ")",
-		"through RUN FLOW": "CREATE FLOW shop.reply ON RUN DO (" + fmt.Sprintf(steps, "EVENT.ask") + `);
-			CREATE FLOW shop.answer ON INSERT OF shop.asks DO (RUN FLOW shop.reply WITH (ask = NEW.id))`,
+		"answer": "CREATE FLOW shop.answer ON INSERT OF shop.asks DO (" + fmt.Sprintf(steps, "NEW.id") + ")",
+		"child": "CREATE FLOW shop.child ON RUN DO (" + fmt.Sprintf(steps, "EVENT.ask") + `);
+			CREATE FLOW shop.parent ON INSERT OF shop.asks DO (RUN FLOW shop.child WITH (ask = NEW.id))`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, alice := openAssistant(t, -1, nil), user("alice")
 			a.provider.Respond(func(modeltest.Request) modeltest.Reply { return says("New.") })
-			a.run(root, "CREATE TABLE shop.replies (id INT PRIMARY KEY, body TEXT);"+flows)
-			a.run(alice, "INSERT INTO shop.replies VALUES (3, 'Thinking...')")
-			for i, sql := range []string{"INSERT INTO shop.replies VALUES (1, 'Because.'), (2, NULL), (4, 'Old.')",
+			a.run(root, "CREATE TABLE shop.replies (id INT PRIMARY KEY, body TEXT, tries INT DEFAULT 0);"+flows)
+			for i, sql := range []string{"INSERT INTO shop.replies (id, body) VALUES (1, 'Because.'), (2, NULL), (3, NULL), (4, 'Old.')",
 				"INSERT INTO shop.asks (id) VALUES (1), (2), (3)"} {
 				if err := a.request(alice, engine.Request{SQL: sql, RequestID: fmt.Sprint("kalam-import-", i)}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			a.run(alice, askSQL(4)) // not imported, so it asks for a new answer
-			a.eventually(alice, "SELECT COUNT(outcome) FROM shop.asks", "4")
-			a.expect(alice, "SELECT body FROM shop.replies ORDER BY id", "Because. New. New. New.")
+			const bodies = "SELECT COALESCE(body, '') FROM shop.replies ORDER BY id"
+			a.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters WHERE flow = 'shop."+name+"'", "1")
+			a.eventually(alice, bodies, "Because. New. New. New.")
+			a.run(root, "RETRY FLOW shop."+name)
+			a.eventually(alice, bodies, "New. New. New. New.")
 		})
 	}
 }
