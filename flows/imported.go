@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -77,7 +78,11 @@ var errRowHasText = errStuck{"the run comes from kalam import, and this step wou
 // rather than skips, because later steps would go on to change that row.
 func (w *textWriter) keepImportedText(ctx context.Context) error {
 	r := w.run
-	if !r.Event.FromFile || r.checkedImport == r.stepKey() {
+	if !r.Event.FromFile {
+		return nil
+	}
+	target := fmt.Sprint(w.setSQL, w.params)
+	if r.checkedTarget == target {
 		return nil
 	}
 	t, err := streamTable(w.stream.Catalog.Snapshot(), r.namespace(), w.target)
@@ -94,6 +99,6 @@ func (w *textWriter) keepImportedText(ctx context.Context) error {
 		r.Event.FromFile = false // so that a retry passes
 		return errRowHasText
 	}
-	r.checkedImport = r.stepKey() // the next attempt finds the text of this one
+	r.checkedTarget = target // a later attempt or step finds the text of this one
 	return nil
 }

@@ -60,6 +60,7 @@ func TestImport_ofAFileFillsOnlyMissingAnswers(t *testing.T) {
 func TestImport_ofFilesKeepsAnswersInAnotherTable(t *testing.T) {
 	t.Parallel()
 	const steps = `UPDATE replies SET tries = tries + 1, body = IF(id = 3, 'Thinking...', body) WHERE id = %[1]s;
+		STEP draft GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content) INTO replies.body WHERE id = %[1]s;
 		STEP a GENERATE USING chat MESSAGES (SELECT 'user' AS role, 'why?' AS content) INTO replies.body WHERE id = %[1]s;
 		UPDATE replies SET body = TRIM(STEP.a.text) WHERE id = %[1]s`
 	for name, flows := range map[string]string{
@@ -82,6 +83,7 @@ func TestImport_ofFilesKeepsAnswersInAnotherTable(t *testing.T) {
 			const bodies = "SELECT COALESCE(body, '') FROM shop.replies ORDER BY id"
 			a.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters WHERE flow = 'shop."+name+"'", "1")
 			a.eventually(alice, bodies, "Because. New. New. New.")
+			a.expect(root, "SELECT COUNT(*) FROM system.flow_dead_letters WHERE flow = 'shop."+name+"'", "1")
 			a.run(root, "RETRY FLOW shop."+name)
 			a.eventually(alice, bodies, "New. New. New. New.")
 		})

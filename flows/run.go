@@ -91,7 +91,7 @@ type run struct {
 	throttled bool  // it waits for the flow's rate limit
 	callPaid  bool  // its next call of a model is charged already, since the last got no answer
 
-	checkedImport string // the last step that keepImportedText has let through
+	checkedTarget string // the last column and row that keepImportedText has let through
 
 	of *Version
 	// unsavedRead is set while the run has a result that its document lacks, and that may be
