@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -218,6 +219,11 @@ func (r *restoring) adoptTable(ctx context.Context, m *tableMoment, was *ddl.Tab
 		r.notef("that is just before it was last dropped or truncated%s", m.advice())
 	default:
 		r.notef("that is the newest backup%s", m.advice())
+	}
+	isContinuous := func(l *openLineage) bool { return l.Continuous }
+	if r.w.Params[paramBackupJob] == "" && !r.isCopy() &&
+		!slices.ContainsFunc(m.lineages, isContinuous) {
+		r.notef("take a backup now, because the newest one may lack these rows")
 	}
 	t := *was
 	if t.Restore, t.RestoredAs = r.w.Params[paramID], r.as; r.isCopy() {

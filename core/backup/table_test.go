@@ -96,6 +96,10 @@ func TestRestoreTable_isInTheNewestBackup(t *testing.T) {
 	other := start(t, place, engine.Options{})
 	other.job(restoreEverything)
 	other.wantChat(want)
+
+	s.run(root, "DROP TABLE chat.messages")
+	s.job(backUpAll)
+	s.wantJob(restoreMessages, "completed", "take a backup now")
 }
 
 func TestRestoreTable_namesTheMoment(t *testing.T) {
