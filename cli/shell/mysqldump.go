@@ -17,11 +17,21 @@ import (
 
 var dumpDropLine = regexp.MustCompile("^DROP TABLE IF EXISTS (" + sqltext.QuotedName + ");$")
 
+var (
+	dumpBitColumn = regexp.MustCompile("^  " + sqltext.QuotedName + ` bit\(`)
+	quotedDigits  = regexp.MustCompile(`[(,]'[-+. 0-9]{1,8}'[,)]`)
+
+	errDumpHasBits = fault.New(fault.Unsupported, "this mysqldump may have BIT values as strings, "+
+		"which would be read as other numbers; load it with the program mysql")
+)
+
 // mysqldumpGuard recognizes a dump's DROP TABLE by the /*! comment in the next line. Unlike the
 // header, that is also written with --compact.
 type mysqldumpGuard struct {
 	table   string // that a dump drops in the current line, or ""
 	checked string // the last namespace that had no rows
+	inTable bool   // the lines are a dump's definition of a table
+	hasBits bool   // the last such table has a BIT column
 
 	hasNext bool
 	next    string
@@ -34,6 +44,9 @@ func (s *Shell) readLine() (line string, err error) {
 		line, err = s.opts.Lines.ReadLine(s.prompt())
 	}
 	g.table, g.hasNext = "", false
+	if err == nil && !s.opts.Interactive {
+		err = g.checkBits(line)
+	}
 	if m := dumpDropLine.FindStringSubmatch(line); m != nil && err == nil && !s.opts.Interactive {
 		g.hasNext = true
 		if g.next, g.nextErr = s.opts.Lines.ReadLine(""); strings.HasPrefix(g.next, "/*!") {
@@ -41,6 +54,22 @@ func (s *Shell) readLine() (line string, err error) {
 		}
 	}
 	return line, err
+}
+
+// checkBits refuses the rows of a table with a BIT column. MariaDB dumps the value 49 as '1', which
+// only MySQL's protocol reads as bytes.
+func (g *mysqldumpGuard) checkBits(line string) error {
+	switch {
+	case strings.HasPrefix(line, "/*!40101 SET @saved_cs_client"):
+		g.inTable, g.hasBits = true, false
+	case strings.HasPrefix(line, "/*!40101 SET character_set_client = @saved_cs_client"):
+		g.inTable = false
+	case g.inTable:
+		g.hasBits = g.hasBits || dumpBitColumn.MatchString(line)
+	case g.hasBits && quotedDigits.MatchString(line):
+		return errDumpHasBits
+	}
+	return nil
 }
 
 // dropForDump runs a dump's DROP TABLE on behalf of one owner, so that the server refuses to remove

@@ -32,3 +32,19 @@ func TestKalam_mysqldump_keeps_other_owners(t *testing.T) {
 	k.want(1, "", "owners other than", "DROP USER 'ana';"+dump) // only the server sees her rows now
 	k.want(0, "app.b dropped", "", "USE app;\nDROP TABLE IF EXISTS `a`;\nDROP TABLE IF EXISTS `b`;\n")
 }
+
+func TestKalam_mysqldump_refuses_bits_as_strings(t *testing.T) {
+	t.Parallel()
+	s := testkit.Start(t)
+	s.Process(t) // the names are fixed, so the server must be the test's own
+	k := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
+	dumpOf := func(table, value string) string {
+		return "USE app;\n/*!40101 SET @saved_cs_client     = @@character_set_client */;\n" +
+			"CREATE TABLE `" + table + "` (\n  `id` int PRIMARY KEY,\n  `flags` bit(8)\n);\n" +
+			"/*!40101 SET character_set_client = @saved_cs_client */;\n" +
+			"INSERT INTO `" + table + "` VALUES\n(1," + value + ");\n"
+	}
+	k.want(0, "49", "", "CREATE NAMESPACE app;"+dumpOf("hexadecimal", "0x31")+"SELECT flags FROM hexadecimal")
+	k.want(1, "", "BIT values", dumpOf("quoted", "'1'"), "-f", "-")
+	k.want(0, "empty", "", "SELECT IF(COUNT(*) = 0, 'empty', 'loaded') AS state FROM app.quoted")
+}
