@@ -210,7 +210,9 @@ func (a *Agent) note(
 		has = append(has, id.Node())
 	}
 	slices.Sort(has)
-	if slices.Equal(has, s.Has) && slices.Equal(followers, s.NonVoting) {
+	removed := func(n ident.NodeID) bool { return !s.wants(n) && m.Replica(n) == 0 }
+	if slices.Equal(has, s.Has) && slices.Equal(followers, s.NonVoting) &&
+		!slices.ContainsFunc(s.Ready, removed) {
 		return nil
 	}
 	return a.edit(ctx, s.ID, func(d *Shard) {
@@ -224,7 +226,7 @@ func (a *Agent) note(
 		maps.DeleteFunc(d.Replicas, func(n ident.NodeID, _ uint64) bool {
 			return d.votes(n) && slices.Contains(d.Ready, n)
 		})
-		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
+		d.Ready = slices.DeleteFunc(slices.DeleteFunc(slices.Clone(d.Ready), d.has), removed)
 	})
 }
 

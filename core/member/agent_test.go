@@ -123,3 +123,39 @@ func TestAgent_skipsSteady(t *testing.T) {
 	s.Wanted = ids{1, 3}
 	expectReads(ids{1, 2}, recheckLooks)
 }
+
+// A new plan can drop a node just after it got its vote. If it removed its replica then, a group of
+// two voters would never have a majority again.
+func TestAgent_keepsAReplicaThatMayHaveAVote(t *testing.T) {
+	type ids = []ident.NodeID
+	id := replica.FirstReplica(2)
+	for name, tt := range map[string]struct {
+		members  ids
+		wantLeft bool
+	}{
+		"it has a vote":  {ids{1, 2}, false},
+		"it was removed": {ids{1}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, must := foundedBook(t)
+			must(b.edit(t.Context(), 1, func(s *Shard) {
+				s.Wanted, s.Has, s.Ready = ids{1}, ids{1}, ids{2}
+				s.Replicas = map[ident.NodeID]uint64{2: uint64(id)}
+			}))
+			shards, err := b.Shards()
+			must(err)
+			if shards[1].left(2, id) {
+				t.Fatal("the node leaves before the leader has looked at the group")
+			}
+			a := &Agent{Book: b, Groups: fixedVoters{nodes: tt.members}}
+			m, err := a.Groups.Members(t.Context(), 1)
+			must(err)
+			must(a.note(t.Context(), &shards[1], m, nil))
+			shards, err = b.Shards()
+			must(err)
+			if got := shards[1].left(2, id); got != tt.wantLeft {
+				t.Errorf("left is %v for %+v", got, shards[1])
+			}
+		})
+	}
+}

@@ -87,12 +87,12 @@ func (s *Shard) mayHave(n ident.NodeID) bool { return len(s.Has) == 0 || s.has(n
 
 // left reports whether the replica that a node still has, 0 for none, is no member of the
 // group any more, as its leader has seen. The node may be wanted again since, and have
-// been given another one.
+// been given another one. A node that is ready may already have a vote that Has lacks.
 func (s *Shard) left(n ident.NodeID, id replica.ReplicaID) bool {
 	if id == 0 || s.ID == ident.SystemShard || len(s.Has) == 0 || s.has(n) {
 		return false
 	}
-	return !s.wants(n) || s.Replicas[n] != uint64(id)
+	return s.Replicas[n] != uint64(id) || !s.wants(n) && !slices.Contains(s.Ready, n)
 }
 
 // awaitsSuccessor reports whether a node that took over the address of old still lacks the shard.
