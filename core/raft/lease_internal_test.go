@@ -18,6 +18,7 @@ type leaseWorld struct {
 	off     bool
 	nodes   [5]*leases
 	lastAck map[uint64]uint64 // that the leader's library has got from each follower
+	rounds  int               // that the leader was told to run
 }
 
 func newLeaseWorld(t *testing.T) *leaseWorld {
@@ -44,6 +45,9 @@ func (w *leaseWorld) pass(m raftpb.Message) bool {
 	var effects leaseEffects
 	if !w.nodes[m.From].send(&m) || !w.nodes[m.To].receive(&m, &effects) {
 		return false
+	}
+	if effects.needsRound {
+		w.rounds++
 	}
 	for _, m := range append(effects.acks, m) {
 		if m.Type == raftpb.ReplicateResp {
@@ -171,6 +175,19 @@ func TestLeases_rules(t *testing.T) {
 			w.read(all, 2, 3, 4)
 			w.read(all, 2, 3, 4)
 			w.want("the change commits after the leases", w.lastAck[2] == 1 && !w.holds(2), true)
+		},
+		"the leader asks for its voters only after a change has committed": func(w *leaseWorld) {
+			w.read(all, 2, 3, 4)
+			w.pass(raftpb.Message{Type: raftpb.Replicate, From: 1, To: 2,
+				Entries: []raftpb.Entry{{Type: raftpb.ConfigChangeEntry, Index: 1}}})
+			w.read(all, 2, 3, 4)
+			w.want("a round runs before the commit", w.rounds > 0, false)
+			w.pass(raftpb.Message{Type: raftpb.Replicate, From: 1, To: 2, Commit: 1})
+			w.heartbeat(2)
+			w.want("a round runs after it", w.rounds > 0, true)
+			w.nodes[1].endRound(w.nodes[1].beginRound(), []uint64{1, 2, 3})
+			w.read(all, 2, 3, 4)
+			w.want("leases are held again", w.holds(1) && w.holds(2), true)
 		},
 		"a transfer waits for the promises": func(w *leaseWorld) {
 			w.read(all, 2, 3, 4)

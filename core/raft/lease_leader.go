@@ -107,7 +107,11 @@ func (l *leases) receiveAsLeaderLocked(m *raftpb.Message, note leaseNote, effect
 	if l.isRecentLocked(note.stamp, now) {
 		f.stamp = max(f.stamp, note.stamp)
 		l.renewLocked()
-		effects.needsRound = effects.needsRound || !ll.knowsVoters()
+		// Before a change of members commits, a round learns nothing, and its heartbeats would only
+		// cause the next one.
+		if !ll.knowsVoters() && l.commit >= ll.changeAt {
+			effects.needsRound = true
+		}
 	}
 	limit := l.commitLimitLocked(now)
 	if isAck {
