@@ -327,10 +327,10 @@ func (a *Agent) lead(ctx context.Context, s *Shard) error {
 }
 
 // holdsOther reports whether a node has a shard beside the system tables, by which it
-// knows what it is to do with it.
+// knows what it is to do with it. A node that is ready may already have a vote that Has lacks.
 func holdsOther(shards []Shard, n ident.NodeID) bool {
 	return slices.ContainsFunc(shards, func(s Shard) bool {
-		return s.ID != ident.SystemShard && s.mayHave(n)
+		return s.ID != ident.SystemShard && (s.mayHave(n) || slices.Contains(s.Ready, n))
 	})
 }
 
@@ -364,7 +364,7 @@ func (a *Agent) retire(ctx context.Context, nodes []Node, shards []Shard) error 
 		left := n.State == Leaving && !slices.ContainsFunc(shards, func(s Shard) bool {
 			return s.mayHave(n.ID) || s.wants(n.ID) || s.awaitsSuccessor(n, nodes)
 		})
-		if !left {
+		if !left || holdsOther(shards, n.ID) {
 			continue
 		}
 		// The document does not show a vote that the node got just before it was told to leave.

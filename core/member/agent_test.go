@@ -28,13 +28,14 @@ func (g fixedVoters) Members(context.Context, ident.ShardID) (replica.Membership
 func TestAgent_retire(t *testing.T) {
 	type ids = []ident.NodeID
 	for name, tt := range map[string]struct {
-		recorded, voters ids
-		want             State
+		recorded, ready, voters ids
+		want                    State
 	}{
-		"just founded":       {nil, ids{1}, Leaving},
-		"shard not recorded": {nil, ids{2}, Leaving},
-		"just given a vote":  {ids{2}, ids{1, 2}, Leaving},
-		"removed":            {ids{2}, ids{2}, Gone},
+		"just founded":          {nil, nil, ids{1}, Leaving},
+		"shard not recorded":    {nil, nil, ids{2}, Leaving},
+		"just given a vote":     {ids{2}, nil, ids{1, 2}, Leaving},
+		"may vote in any shard": {ids{2}, ids{1}, ids{2}, Leaving},
+		"removed":               {ids{2}, nil, ids{2}, Gone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, must := foundedBook(t)
@@ -42,7 +43,7 @@ func TestAgent_retire(t *testing.T) {
 			st, err := b.read()
 			must(err)
 			for i := range st.shards {
-				st.shards[i].Has = tt.recorded
+				st.shards[i].Has, st.shards[i].Ready = tt.recorded, tt.ready
 			}
 			a := &Agent{Book: b, Groups: fixedVoters{nodes: tt.voters}}
 			must(a.retire(t.Context(), st.nodes, st.shards))
