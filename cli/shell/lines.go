@@ -51,7 +51,7 @@ func NewText(r io.Reader, prompt io.Writer) *Text {
 // does: all of such a text would be the comment that it begins with.
 func (t *Text) split(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	if t.end == 0 {
-		at := bytes.IndexAny(data, "\r\n")
+		at := firstLineEnd(data)
 		switch {
 		case at < 0 || at == len(data)-1 && data[at] == '\r':
 			if !atEOF {
@@ -67,6 +67,30 @@ func (t *Text) split(data []byte, atEOF bool) (advance int, token []byte, err er
 		return at + 1, data[:at], nil
 	}
 	return bufio.ScanLines(data, atEOF)
+}
+
+// firstLineEnd returns the index of the first LF, or of an earlier CR that is not part of a string.
+// It returns -1 if there is neither.
+func firstLineEnd(data []byte) int {
+	var quote byte
+	var escaped, comment bool
+	for i, c := range data {
+		switch {
+		case c == '\n', c == '\r' && quote == 0:
+			return i
+		case escaped, comment:
+			escaped = false
+		case quote != 0:
+			if escaped = c == '\\'; c == quote {
+				quote = 0
+			}
+		case c == '\'', c == '"':
+			quote = c
+		case c == '#', c == '-' && i > 0 && data[i-1] == '-', c == '*' && i > 0 && data[i-1] == '/':
+			comment = true
+		}
+	}
+	return -1
 }
 
 // ReadLine implements Lines. Text that is not UTF-8 is an error; a byte-order

@@ -581,6 +581,8 @@ func TestText_lines(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ufeffa\n\ufeffb": "a|\ufeffb", "a\r\nb\rc\r\n": "a|b\rc", "-- a\rb\r\rc": "-- a|b||c",
 		"a\r": "a", "a\nb\r": "a|b", "": "", "a": "a", "a\r\r": "a|",
+		"a 'b\rc'": "a 'b\rc'", "'a\\'\rb'\nc": "'a\\'\rb'|c", "-- it's\rb": "-- it's|b",
+		"\"it's\"\rb": "\"it's\"|b",
 	} {
 		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
 			lines := shell.NewText(r, nil)
