@@ -23,9 +23,10 @@ func generate(root *actor) script {
 	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO writer")
 	root.exec("CREATE MODEL @_chat WITH (api = 'openai', url = '%s/v1', name = 'n')", origin)
 	decided, lookedUp := approvals(root), script{during: func() {}, after: func() {}}
-	var parts, hasParts string // the previous release has neither parts nor flows as tools
+	imported := lookedUp
+	var parts, hasParts string // the previous release has no parts, flows as tools or import marks
 	if root.env.Upgraded() {
-		lookedUp, parts = flowTools(root, origin), "PARTS parts"
+		lookedUp, imported, parts = flowTools(root, origin), importedAnswers(root), "PARTS parts"
 		hasParts = " AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token " +
 			"AND parts->>'$[4].text' = CONCAT('I noted ', token)"
 	}
@@ -42,17 +43,20 @@ func generate(root *actor) script {
 				ana.exec("INSERT INTO @.asks (id) VALUES (%d)", root.steps)
 				decided.during()
 				lookedUp.during()
+				imported.during()
 			}
 		},
 		after: func() {
 			decided.after()
 			lookedUp.after()
+			imported.after()
 			asks := min(root.steps, maxAsks)
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes "+
 				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana'%s", hasParts)
 		},
+		last: imported.last,
 	}
 }
 
