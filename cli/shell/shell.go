@@ -244,7 +244,12 @@ func (s *Shell) line(ctx context.Context, line string) error {
 			return nil
 		}
 	}
-	for _, st := range s.split.Feed(line + "\n") {
+	statements, expandsLast := s.split.feedLine(line)
+	if expandsLast {
+		defer func(was bool) { s.expanded = was }(s.expanded)
+	}
+	for i, st := range statements {
+		s.expanded = s.expanded || expandsLast && i == len(statements)-1
 		s.remember(st.Text + ";")
 		if err := s.take(ctx, st); err != nil || s.leaving || s.interrupted {
 			s.split.Reset()

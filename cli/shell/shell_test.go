@@ -525,6 +525,45 @@ func TestShell_transactions_go_as_one_request(t *testing.T) {
 	}
 }
 
+func TestShell_endsOfStatementsAndTransactions(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		lines  []any
+		sent   []string
+		notice string
+	}{
+		"a savepoint keeps the transaction": {
+			lines: []any{"BEGIN; A; SAVEPOINT s; B;", "rollback to s;", "C; COMMIT;"},
+			sent:  []string{"BEGIN;\nA;\nSAVEPOINT s;\nB;\nrollback to s;\nC;\nCOMMIT"},
+		},
+		"nothing to roll back": {
+			lines: []any{"A;", "ROLLBACK;"}, sent: []string{"A"}, notice: "nothing was rolled back",
+		},
+		"the end of MySQL's shell": {
+			lines: []any{`SELECT none; B\G`, "BEGIN;", "C;", "ROLLBACK;", "D", ` \G;`, "E;"},
+			sent:  []string{"SELECT none", "B", "D", "E"}, notice: "none of its statements were sent",
+		},
+		"the same in a string or comment": {
+			lines: []any{`A '\G`, `' -- \G`, ";"}, sent: []string{"A '\\G\n' -- \\G"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := clienttest.New(t)
+			messages(s)
+			_, errs, _, err := play(t, s.URL, nil, tt.lines...)
+			var sent []string
+			for _, r := range s.Requests() {
+				if !strings.Contains(r.SQL, "system.") { // for completion
+					sent = append(sent, r.SQL)
+				}
+			}
+			if err != nil || !slices.Equal(sent, tt.sent) || !strings.Contains(errs, tt.notice) {
+				t.Errorf("sent %q, want %q; printed %q; error %v", sent, tt.sent, errs, err)
+			}
+		})
+	}
+}
+
 func script(t *testing.T, s *clienttest.Server, text string, change func(*shell.Options)) (out, errs string) {
 	t.Helper()
 	out, errs, _, _ = play(t, s.URL, func(o *shell.Options) { // what went wrong is printed

@@ -47,6 +47,21 @@ func (s *Splitter) Feed(text string) []Statement {
 	return done
 }
 
+// feedLine is Feed for a line without its end. As in MySQL's shell, \G at the end of the line also
+// ends a statement, and asks for the expanded display.
+func (s *Splitter) feedLine(line string) (done []Statement, expandsLast bool) {
+	text, found := strings.CutSuffix(strings.TrimRight(line, "; \t"), `\G`)
+	if !found {
+		return s.Feed(line + "\n"), false
+	}
+	if done = s.Feed(text); s.state != 0 || !s.token {
+		return append(done, s.Feed(line[len(text):]+"\n")...), false
+	}
+	last, _ := s.Rest()
+	s.Feed("\n") // counts the line
+	return append(done, last), true
+}
+
 // step looks at one character and returns the bytes to go on.
 func (s *Splitter) step(c byte) int {
 	next := byte(0)

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"regexp"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
@@ -11,12 +12,16 @@ import (
 func (s *Shell) take(ctx context.Context, st Statement) error {
 	word := firstWord(st.Text)
 	begins := word == "BEGIN" || word == "START"
+	rollsBack := word == "ROLLBACK" && !toSavepoint.MatchString(fold(st.Text))
 	switch {
 	case len(s.held) == 0 && s.dump.table != "":
 		return s.dropForDump(ctx, s.query(st))
+	case len(s.held) == 0 && rollsBack:
+		s.say("no transaction is open, so nothing was rolled back; earlier statements have taken effect")
+		return nil
 	case len(s.held) == 0 && !begins:
 		return s.run(ctx, s.query(st))
-	case word == "ROLLBACK":
+	case rollsBack:
 		s.held = nil
 		s.say("transaction rolled back; none of its statements were sent")
 		return nil
@@ -34,6 +39,9 @@ func (s *Shell) take(ctx context.Context, st Statement) error {
 	}
 	return nil
 }
+
+// toSavepoint matches a ROLLBACK TO, which leaves the transaction open.
+var toSavepoint = regexp.MustCompile(`(?i)\bto\b`)
 
 // send runs what is held as one request.
 func (s *Shell) send(ctx context.Context) error {
