@@ -78,6 +78,9 @@ type Importing struct {
 
 // metaImport brings a file into a table. What stands behind the table is the file's name.
 func (s *Shell) metaImport(ctx context.Context, args string) error {
+	if err := s.requireNoTransaction(`\import`); err != nil {
+		return err
+	}
 	table, file, _ := strings.Cut(args, " ")
 	file = unquoted(strings.TrimSpace(file))
 	if file == "" || s.opts.Import == nil {

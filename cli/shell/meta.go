@@ -208,17 +208,21 @@ func (s *Shell) metaUnsubscribe(_ context.Context, args string) error {
 }
 
 func (s *Shell) metaAs(ctx context.Context, user string) error {
+	if err := s.requireNoHeldWork(`\as`); err != nil {
+		return err
+	}
 	return s.reconnect(ctx, Target{URL: s.target.URL, As: user})
 }
 
 // metaGroup leaves it to the next statement to find out whether the user is a member.
 func (s *Shell) metaGroup(_ context.Context, id string) error {
-	switch id {
-	case "":
-	case ".":
-		s.group = ""
-	default:
-		s.group = id
+	if id != "" {
+		if err := s.requireNoHeldWork(`\group`); err != nil {
+			return err
+		}
+		if s.group = id; id == "." {
+			s.group = ""
+		}
 	}
 	if s.group == "" {
 		s.say("plain table names refer to your own rows")
@@ -232,6 +236,9 @@ func (s *Shell) metaConnect(ctx context.Context, url string) error {
 	if url == "" {
 		s.say("connected to %s", s.target.URL)
 		return nil
+	}
+	if err := s.requireNoHeldWork(`\connect`); err != nil {
+		return err
 	}
 	return s.reconnect(ctx, Target{URL: url})
 }

@@ -172,13 +172,16 @@ func (s *Shell) Run(ctx context.Context) error {
 		scripts = []Script{{Lines: s.opts.Lines}}
 	}
 	for _, script := range scripts {
-		s.opts.Lines, s.split = script.Lines, Splitter{}
+		s.opts.Lines, s.split = script.Lines, Splitter{endsAtG: true}
 		err := s.read(ctx)
 		if err != nil && len(scripts) > 1 {
 			s.say("stopped in %s", Printable(script.Name))
 		}
-		if err != nil || s.leaving {
+		if err != nil {
 			return err
+		}
+		if s.leaving {
+			return s.abandon()
 		}
 	}
 	return s.finish(ctx)
@@ -244,12 +247,7 @@ func (s *Shell) line(ctx context.Context, line string) error {
 			return nil
 		}
 	}
-	statements, expandsLast := s.split.feedLine(line)
-	if expandsLast {
-		defer func(was bool) { s.expanded = was }(s.expanded)
-	}
-	for i, st := range statements {
-		s.expanded = s.expanded || expandsLast && i == len(statements)-1
+	for _, st := range s.split.Feed(line + "\n") {
 		s.remember(st.Text + ";")
 		if err := s.take(ctx, st); err != nil || s.leaving || s.interrupted {
 			s.split.Reset()
@@ -262,7 +260,7 @@ func (s *Shell) line(ctx context.Context, line string) error {
 // finish sends an unfinished transaction and waits for followed queries, except at a prompt.
 func (s *Shell) finish(ctx context.Context) error {
 	if s.opts.Interactive {
-		return nil
+		return s.abandon()
 	}
 	if len(s.held) > 0 {
 		return s.send(ctx) // the server says what is missing

@@ -536,11 +536,24 @@ func TestShell_endsOfStatementsAndTransactions(t *testing.T) {
 			lines: []any{"BEGIN; A; SAVEPOINT s; B;", "rollback to s;", "C; COMMIT;"},
 			sent:  []string{"BEGIN;\nA;\nSAVEPOINT s;\nB;\nrollback to s;\nC;\nCOMMIT"},
 		},
+		"another form of ROLLBACK does not end it": {
+			lines:  []any{"BEGIN; A; ROLLBACK AND CHAIN; B;", "Rollback /* all */ work;"},
+			notice: "none of its statements were sent",
+		},
+		"it keeps its user and group": {
+			lines: []any{"BEGIN; A;", `\as ana`, `\group g`, `\connect elsewhere`, `\import t t.csv`},
+			notice: "\\as is not supported in a transaction; end it with COMMIT or ROLLBACK first\n" +
+				"ERROR UNSUPPORTED: \\group is not supported in a transaction; end it with COMMIT or ROLLBACK first\n" +
+				"ERROR UNSUPPORTED: \\connect is not supported in a transaction; end it with COMMIT or ROLLBACK first\n" +
+				"ERROR UNSUPPORTED: \\import is not supported in a transaction",
+		},
+		"the input ends":  {lines: []any{"BEGIN; A; END;"}, notice: "had no COMMIT"},
+		"the user leaves": {lines: []any{"BEGIN; A;", `\q`}, notice: "had no COMMIT"},
 		"nothing to roll back": {
 			lines: []any{"A;", "ROLLBACK;"}, sent: []string{"A"}, notice: "nothing was rolled back",
 		},
 		"the end of MySQL's shell": {
-			lines: []any{`SELECT none; B\G`, "BEGIN;", "C;", "ROLLBACK;", "D", ` \G;`, "E;"},
+			lines: []any{`SELECT none\G B\G -- b`, "BEGIN;", "C;", "ROLLBACK;", "D", ` \G;`, "E;"},
 			sent:  []string{"SELECT none", "B", "D", "E"}, notice: "none of its statements were sent",
 		},
 		"the same in a string or comment": {

@@ -10,6 +10,8 @@ import (
 type Statement struct {
 	Text string // from its first token on
 	Line int    // of the input, from 1, on which it begins
+
+	expanded bool // it ended with \G
 }
 
 // Splitter cuts SQL into statements at the semicolons that end them: not those
@@ -24,6 +26,8 @@ type Splitter struct {
 	depth int  // parentheses that are open
 	body  bool // the statement is known to have a body of steps
 	line  int  // lines before buf
+
+	endsAtG bool // \G also ends a statement, as in MySQL's shell
 }
 
 // Feed takes more text and returns the statements that it completes.
@@ -32,9 +36,14 @@ func (s *Splitter) Feed(text string) []Statement {
 	var done []Statement
 	for s.at < len(s.buf) {
 		c := s.buf[s.at]
-		if s.state == 0 && c == ';' && !s.inBody() {
+		atG := c == '\\' && s.endsAtG && bytes.HasPrefix(s.buf[s.at:], []byte(`\G`))
+		if s.state == 0 && (c == ';' || atG) && !s.inBody() {
 			if st, ok := s.cut(s.at); ok {
+				st.expanded = atG
 				done = append(done, st)
+			}
+			if atG {
+				s.at++
 			}
 			s.drop(s.at + 1)
 			continue
@@ -45,21 +54,6 @@ func (s *Splitter) Feed(text string) []Statement {
 		s.drop(len(s.buf)) // comments and blank lines between statements
 	}
 	return done
-}
-
-// feedLine is Feed for a line without its end. As in MySQL's shell, \G at the end of the line also
-// ends a statement, and asks for the expanded display.
-func (s *Splitter) feedLine(line string) (done []Statement, expandsLast bool) {
-	text, found := strings.CutSuffix(strings.TrimRight(line, "; \t"), `\G`)
-	if !found {
-		return s.Feed(line + "\n"), false
-	}
-	if done = s.Feed(text); s.state != 0 || !s.token {
-		return append(done, s.Feed(line[len(text):]+"\n")...), false
-	}
-	last, _ := s.Rest()
-	s.Feed("\n") // counts the line
-	return append(done, last), true
 }
 
 // step looks at one character and returns the bytes to go on.

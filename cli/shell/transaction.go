@@ -12,7 +12,11 @@ import (
 func (s *Shell) take(ctx context.Context, st Statement) error {
 	word := firstWord(st.Text)
 	begins := word == "BEGIN" || word == "START"
-	rollsBack := word == "ROLLBACK" && !toSavepoint.MatchString(fold(st.Text))
+	rollsBack := word == "ROLLBACK" && plainRollback.MatchString(fold(st.Text))
+	if st.expanded && !s.expanded {
+		s.expanded = true
+		defer func() { s.expanded = false }()
+	}
 	switch {
 	case len(s.held) == 0 && s.dump.table != "":
 		return s.dropForDump(ctx, s.query(st))
@@ -40,8 +44,32 @@ func (s *Shell) take(ctx context.Context, st Statement) error {
 	return nil
 }
 
-// toSavepoint matches a ROLLBACK TO, which leaves the transaction open.
-var toSavepoint = regexp.MustCompile(`(?i)\bto\b`)
+// plainRollback matches what ends a transaction in the shell. Any other form, such as ROLLBACK TO,
+// is left to the server.
+var plainRollback = regexp.MustCompile(`(?i)^rollback\s*(work|transaction)?$`)
+
+// requireNoHeldWork fails if a transaction has statements after its BEGIN. They would be sent to
+// the server, user and group that are current at COMMIT.
+func (s *Shell) requireNoHeldWork(command string) error {
+	if len(s.held) <= 1 {
+		return nil
+	}
+	return s.requireNoTransaction(command)
+}
+
+// abandon reports a transaction that is still open when the user leaves. A script fails then.
+func (s *Shell) abandon() error {
+	if len(s.held) == 0 {
+		return nil
+	}
+	s.held = nil
+	err := s.refuse(fault.New(fault.InvalidSQL,
+		"the transaction had no COMMIT, so none of its statements were sent"))
+	if s.opts.Interactive {
+		return nil
+	}
+	return err
+}
 
 // send runs what is held as one request.
 func (s *Shell) send(ctx context.Context) error {
@@ -58,8 +86,20 @@ func (s *Shell) send(ctx context.Context) error {
 	if !s.opts.Interactive {
 		q.parts = s.held
 	}
+	held := s.held
 	s.held = nil
-	return s.run(ctx, q)
+	if err := s.run(ctx, q); err != nil {
+		if f := fault.From(err); f.Statement > 0 && f.Statement < len(held) && s.opts.Interactive {
+			s.say("the transaction was rolled back")
+		}
+		return err
+	}
+	for _, st := range held {
+		if firstWord(st.Text) == "USE" {
+			s.after(ctx, st.Text)
+		}
+	}
+	return nil
 }
 
 // between stands between the statements of one request.
