@@ -42,6 +42,7 @@ type changeFrame struct {
 	buf   []byte
 	runs  map[string]*run // by primary key: texts that grow
 	files []kept          // contents that the changes in buf refer to
+	ahead rowsAhead
 	err   error
 
 	logged bool        // the entries of changes are added too
@@ -88,7 +89,7 @@ func (f *changeFrame) change(c *table.Changes) error {
 			return err
 		}
 	}
-	after, err := c.After()
+	after, err := f.after(c)
 	if f.def.Kind == ddl.SystemTable && fault.Is(err, fault.Corruption) {
 		return nil // an erasure has removed the version; a later change has what is left of it
 	}
