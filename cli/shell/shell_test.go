@@ -393,6 +393,24 @@ func TestShell_watch_shows_the_result_when_it_changes(t *testing.T) {
 	})
 }
 
+func TestShell_watch_repeatsAWriteOnlyWithAnInterval(t *testing.T) {
+	t.Parallel()
+	const insert = "insert INTO t VALUES (1)"
+	s, interrupts, writes := clienttest.New(t), make(chan os.Signal, 1), 0
+	s.Answer(insert, func(*http.Request, wire.SQLRequest) (*wire.SQLResponse, error) {
+		if writes++; writes == 3 {
+			interrupts <- os.Interrupt
+		}
+		return clienttest.Success(wire.Result{Message: "inserted"}), nil
+	})
+	_, errs, _, _ := play(t, s.URL, func(o *shell.Options) { o.Interrupts = interrupts },
+		insert+";", `\watch`, `\watch 0.1`)
+	if !strings.Contains(errs, "may change rows") || strings.Contains(errs, "every 2s") ||
+		strings.Count(errs, "every 100ms") < 2 {
+		t.Errorf("printed\n%s", errs)
+	}
+}
+
 func TestShell_Complete(t *testing.T) {
 	t.Parallel()
 	s := clienttest.New(t)

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 // watchEvery is how often a statement that can't be followed is repeated.
 const watchEvery = 2 * time.Second
 
+// writeWords begin the statements that \watch repeats only if it is given an interval.
+var writeWords = []string{"INSERT", "REPLACE", "UPDATE", "DELETE", "TRUNCATE", "CALL", "RUN"}
+
 // metaWatch shows the last statement's result again when it changes, as a live
 // query tells, until Ctrl-C. One that can't be followed, or with an interval
 // given, is repeated instead.
@@ -20,6 +24,10 @@ func (s *Shell) metaWatch(ctx context.Context, args string) error {
 		return s.refuse(fault.New(fault.EmptySQL, "there is no statement to watch; run one first"))
 	}
 	if args == "" {
+		if s.last.isTransaction || slices.Contains(writeWords, firstWord(s.last.sql)) {
+			return s.refuse(fault.New(fault.InvalidParameter, "the last statement may change rows; "+
+				`to repeat it anyway, give the seconds between runs, as in \watch 2`))
+		}
 		done, err := s.watchLive(ctx)
 		if done {
 			return err
