@@ -134,6 +134,10 @@ func (p *parser) callStream() (s *ast.FlowStream, err error) {
 	if s.Path, err = p.text("a JSON path, such as '$.choices[0].delta.content'"); err != nil {
 		return nil, err
 	}
+	if at := p.findOnError(); at < len(p.toks) {
+		return nil, p.at(at, fault.New(fault.InvalidSQL,
+			"only GENERATE takes ON ERROR; to continue after an HTTP status, list it in ACCEPT"))
+	}
 	return s, p.streamTarget(s, nil, len(p.toks))
 }
 

@@ -58,11 +58,8 @@ func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 			return nil, err
 		}
 	}
-	end := p.findKeyword(func(i int, word string) bool {
-		return word == "ON" && i+1 < len(p.toks) && p.toks[i+1].Is(p.src, "ERROR")
-	})
 	into := p.i
-	if err := p.streamTarget(&g.Into, &g.Parts, end); err != nil {
+	if err := p.streamTarget(&g.Into, &g.Parts, p.findOnError()); err != nil {
 		return nil, err
 	}
 	if g.Approvals != nil && g.Parts == "" {
@@ -75,6 +72,13 @@ func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 		}
 	}
 	return g, p.end()
+}
+
+// findOnError returns the index of ON ERROR, or the number of tokens.
+func (p *parser) findOnError() int {
+	return p.findKeyword(func(i int, word string) bool {
+		return word == "ON" && i+1 < len(p.toks) && p.toks[i+1].Is(p.src, "ERROR")
+	})
 }
 
 // answerSchema reads the string after SCHEMA.

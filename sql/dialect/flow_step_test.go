@@ -3,8 +3,10 @@ package dialect_test
 import (
 	"encoding/json"
 	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -43,6 +45,15 @@ func TestFlowSteps(t *testing.T) {
 		if string(stored) != want || err != nil {
 			t.Errorf("%s: %v\n got %s\nwant %s", steps, err, stored, want)
 		}
+	}
+}
+
+// The words would otherwise become part of the condition, and fail each run.
+func TestFlowSteps_refuseOnErrorAfterStream(t *testing.T) {
+	_, err := dialect.Parse("CREATE FLOW f ON RUN DO (HTTP GET 'u' STREAM '$.t' INTO t.c "+
+		"WHERE id = 1 ON ERROR CONTINUE)", dialect.Limits{})
+	if !fault.Is(err, fault.InvalidSQL) || !strings.Contains(err.Error(), "only GENERATE") {
+		t.Errorf("got %v", err)
 	}
 }
 
