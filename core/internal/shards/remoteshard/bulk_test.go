@@ -1,6 +1,8 @@
 package remoteshard
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -39,6 +41,38 @@ func TestShards_BulkView_readsADroppedTableWithFewCalls(t *testing.T) {
 	}
 	if calls := l.calls.Load() - before; calls != 1 {
 		t.Errorf("%d calls", calls)
+	}
+}
+
+func TestShards_BulkView_readsAheadOnlyForDenseLookups(t *testing.T) {
+	l := newLoop(t)
+	keys := make([]string, 20_000) // 260 pages of the first size
+	for i := range keys {
+		keys[i] = fmt.Sprintf("k%05d", i)
+	}
+	l.put(keys, func() string { return strings.Repeat("x", 100) })
+	log := &absentOnce{Log: l.opts.Log}
+	l.opts.Log = log
+	for _, c := range []struct{ step, calls, lastPage int }{
+		{step: 10, calls: 25, lastPage: maxAheadBytes},
+		{step: 500, calls: 40, lastPage: firstPageBytes},
+	} {
+		log.asked = false
+		v, err := l.BulkView(t.Context(), shard)
+		must(t, err)
+		part, _ := v.Partition(rowsName)
+		before := l.calls.Load()
+		for i := 0; i < len(keys); i += c.step {
+			if value, _, err := v.Get(part, []byte(keys[i])); len(value) != 100 {
+				t.Fatalf("%s is %q, %v", keys[i], value, err)
+			}
+		}
+		pages := v.Remote().(*joined).byShard[shard].pages.pages
+		calls, size := int(l.calls.Load()-before), pages[len(pages)-1].size
+		if calls > c.calls || size != c.lastPage {
+			t.Errorf("every %dth key: %d calls, the last for %d bytes", c.step, calls, size)
+		}
+		v.Release()
 	}
 }
 

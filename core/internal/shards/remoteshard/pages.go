@@ -21,18 +21,24 @@ const (
 	maxPageBytes   = 256 << 10
 )
 
+// maxAheadBytes bounds the pages of a bulk view's lookups, so that the cache holds several.
+const maxAheadBytes = 128 << 10
+
 // Limits of a snapshot's cache.
 const (
 	maxCachedPages = 32
 	maxCachedBytes = 512 << 10
 )
 
-// page has all keys of a partition in [lo, hi), in ascending order. It never changes.
+// page has all keys of a partition in [lo, hi), in ascending order. They never change.
 type page struct {
 	partition keyspace.Name
 	lo, hi    []byte // a nil hi is the end of the partition
 	entries   []entry
 	bytes     int
+
+	size     int  // that was asked for
+	wellUsed bool // a read has begun in its second half; guarded by the mutex of the cache
 }
 
 type entry struct{ key, value []byte }
@@ -71,11 +77,31 @@ func (c *pageCache) find(name keyspace.Name, r store.Range) *page {
 	for i, p := range slices.Backward(c.pages) {
 		if p.partition == name && p.hasStartOf(r) {
 			c.pages = append(slices.Delete(c.pages, i, i+1), p)
+			if n := len(p.entries); n > 1 && !below(r.Lo, p.entries[n/2].key) {
+				p.wellUsed = true
+			}
 			return p
 		}
 	}
 	return nil
 }
+
+// sizeAhead returns the size for a page that begins at a key, or 0 for the usual one. It doubles
+// while lookups work their way through the pages, and not when they are scattered.
+func (c *pageCache) sizeAhead(name keyspace.Name, key []byte) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range slices.Backward(c.pages) {
+		if p.wellUsed && p.partition == name && !below(key, p.hi) && sameSpace(key, p.hi) {
+			p.wellUsed = false
+			return min(2*p.size, maxAheadBytes)
+		}
+	}
+	return 0
+}
+
+// sameSpace reports whether two keys are of one kind, which their first byte tells.
+func sameSpace(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && a[0] == b[0] }
 
 // add caches a page, unless it is too large or the user lacks the memory.
 func (c *pageCache) add(p *page) {
@@ -120,6 +146,7 @@ func (sn *Snapshot) page(ctx context.Context, name keyspace.Name, r store.Range,
 	fair.Pause(ctx) // waiting for another node is not running time
 	if sn.bulk && !r.Reverse {
 		r.Hi = nil // the next reads are likely to be of the keys that follow
+		size = max(size, sn.pages.sizeAhead(name, r.Lo))
 	}
 	var more bool
 	var data []byte
@@ -131,7 +158,7 @@ func (sn *Snapshot) page(ctx context.Context, name keyspace.Name, r store.Range,
 	}
 	p, err := parsePage(r, data, more)
 	if err == nil {
-		p.partition = name
+		p.partition, p.size = name, size
 		sn.pages.add(p)
 	}
 	return p, err
