@@ -43,6 +43,7 @@ type changeFrame struct {
 	runs  map[string]*run // by primary key: texts that grow
 	files []kept          // contents that the changes in buf refer to
 	ahead rowsAhead
+	added bool // add was called
 	err   error
 
 	logged bool        // the entries of changes are added too
@@ -211,7 +212,8 @@ func (f *changeFrame) add(flags byte, seq clock.Seq, pk []byte, rec row.Record, 
 	if flags&changeRun != 0 {
 		f.buf = appendBytes(binary.AppendUvarint(f.buf, uint64(rec.Run)), marks)
 	}
-	f.rows++
+	f.rows.Add(1)
+	f.added = true
 	if len(f.buf) >= frameBytes {
 		f.err = f.flush()
 	}
@@ -221,6 +223,10 @@ func (f *changeFrame) flush() error {
 	if len(f.buf) == 0 || f.err != nil {
 		return f.err
 	}
+	if err := f.writing.take(f.ctx); err != nil {
+		return err
+	}
+	defer f.writing.release()
 	err := f.w.frame(spot{kind: frameChanges, table: f.table, key: []byte(f.owner)}, f.buf)
 	f.buf = f.buf[:0]
 	f.pace(f.ctx)

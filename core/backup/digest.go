@@ -2,14 +2,15 @@ package backup
 
 import (
 	"encoding/binary"
-	"errors"
+	"maps"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -65,48 +66,53 @@ func appendSum(dst []byte, d *digest) []byte {
 	return binary.BigEndian.AppendUint64(dst, sum)
 }
 
-// addPresent adds the digest of the rows that an owner has in a partition, even if there are none.
-func (s *sums) addPresent(p store.Partition, u ident.UserID) error {
-	d := digest{owner: u}
-	skip, err := s.skips(p, u)
-	if err != nil {
-		return err
+// presentSum returns the encoded digest of an owner's rows in a table, even if there are none. It
+// returns nil if the view lacks the partition.
+func (t *taking) presentSum(def *ddl.Table, u ident.UserID) ([]byte, error) {
+	p, ok := t.parts[shardOf{def.ID, def.ShardIn(t.view.Layout(), u)}]
+	if !ok {
+		return nil, nil
 	}
-	rows := table.Table{Part: p}.Headers(s.view, u, table.Span{})
+	d := digest{owner: u}
+	skip, err := t.skips(p, u)
+	if err != nil {
+		return nil, err
+	}
+	rows := table.Table{Part: p}.Headers(t.view, u, table.Span{})
 	for !skip && rows.Next() {
 		if rec := rows.Present(); !rec.Deleted {
 			d.add(rows.PK(), rec.Seq)
 		}
 	}
-	s.buf = appendSum(s.buf, &d)
-	return rows.Close()
+	return appendSum(nil, &d), rows.Close()
 }
 
 // writeDigests writes the digests of owners whose rows have changed, a frame for each table.
 func (t *taking) writeDigests(changed map[apply.Part]bool) error {
-	owners := make(map[ident.TableID][]ident.UserID)
-	for p := range changed {
-		if t.defs[p.Table] != nil {
-			owners[p.Table] = append(owners[p.Table], p.Owner)
+	byTable := make(map[ident.TableID][]byte) // guarded by t.writing
+	err := readEach(t, slices.Collect(maps.Keys(changed)), func(p apply.Part) error {
+		def := t.defs[p.Table]
+		if def == nil {
+			return nil
 		}
-	}
-	for id, list := range owners {
-		s := &sums{taking: t, table: id}
-		for _, u := range list {
-			p, ok := t.parts[shardOf{id, t.defs[id].ShardIn(t.view.Layout(), u)}]
-			if !ok {
-				continue
-			}
-			if err := errors.Join(s.addPresent(p, u), t.ctx.Err()); err != nil {
-				return err
-			}
-			t.pace(t.ctx)
-		}
-		if err := s.flush(); err != nil {
+		sum, err := t.presentSum(def, p.Owner)
+		if err != nil || sum == nil {
 			return err
 		}
+		if err := t.writing.take(t.ctx); err != nil {
+			return err
+		}
+		defer t.writing.release()
+		byTable[p.Table] = append(byTable[p.Table], sum...)
+		t.pace(t.ctx)
+		return nil
+	})
+	for id, sums := range byTable {
+		if err == nil {
+			err = t.w.frame(spot{kind: frameSums, table: id}, sums)
+		}
 	}
-	return nil
+	return err
 }
 
 func (s *sums) flush() error {

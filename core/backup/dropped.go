@@ -169,7 +169,7 @@ func (b *Backups) SaveDropped(ctx context.Context, t *ddl.Table, owner ident.Use
 }
 
 func (b *Backups) saveDropped(ctx context.Context, l *openLineage, dropped apply.Part) error {
-	probe, err := b.probe(ctx, l.Scope, func(v *store.View) ([]clock.Seq, error) {
+	probe, err := b.probe(ctx, l.Scope, dropped, func(v *store.View) ([]clock.Seq, error) {
 		return b.cursorsAt(v, l.earliest)
 	})
 	if err != nil {
@@ -177,7 +177,9 @@ func (b *Backups) saveDropped(ctx context.Context, l *openLineage, dropped apply
 	}
 	// An owner is saved even without changes. The id may be used again, and the increment can't tell
 	// the changes of the new owner in the journal from lost ones of the old.
-	needed := probe.restrict(dropped) || dropped.Table == 0
+	_, isDropped := probe.delta.dropped[dropped.Table]
+	needed := dropped.Table == 0 ||
+		isDropped && (len(probe.delta.parts) > 0 || probe.delta.shown[dropped.Table])
 	if probe.view.Release(); !needed {
 		return nil
 	}
@@ -189,13 +191,12 @@ func (b *Backups) saveDropped(ctx context.Context, l *openLineage, dropped apply
 	if err != nil {
 		return err
 	}
-	t, err := b.begin(ctx, at, About{ID: b.Gen.ULID(), Kind: Log, Scope: l.Scope},
-		&About{To: probe.From, FlowPositions: true})
+	t, err := b.beginFor(ctx, at, About{ID: b.Gen.ULID(), Kind: Log, Scope: l.Scope},
+		&About{To: probe.From, FlowPositions: true}, dropped)
 	if err != nil {
 		return err
 	}
 	defer t.close()
-	t.restrict(dropped)
 	name := droppedFolder + l.lineage() + "-" + t.At.Format(nameTime) + "-" + t.ID + droppedSuffix
 	_, err = t.writePack(name, func() error {
 		what := spot{kind: frameDropped, table: dropped.Table, key: []byte(dropped.Owner)}
@@ -252,22 +253,14 @@ func (b *Backups) cursorsAt(v *store.View, at time.Time) (from []clock.Seq, err 
 	return from, nil
 }
 
-// restrict limits an increment to a dropped table or owner, and reports whether that had changes.
-func (t *taking) restrict(dropped apply.Part) (changed bool) {
-	_, isDropped := t.delta.dropped[dropped.Table]
-	for key := range t.delta.parts {
-		if isDropped && key.Table == dropped.Table || dropped.Table == 0 && key.Owner == dropped.Owner {
-			changed = true // also if the owner was only removed
-		} else {
-			delete(t.delta.parts, key)
-		}
+// concerns reports whether an owner's changes in a table belong in the pack. A saved pack has only
+// those of what was dropped.
+func (t *taking) concerns(p apply.Part) bool {
+	if t.dropping.Table == 0 {
+		return t.dropping.Owner == "" || p.Owner == t.dropping.Owner
 	}
-	for id := range t.delta.shown {
-		if dropped.Table == 0 && t.defs[id] == nil || dropped.Table != 0 && id != dropped.Table {
-			delete(t.delta.shown, id)
-		}
-	}
-	return changed || isDropped && t.delta.shown[dropped.Table]
+	_, isDropped := t.delta.dropped[p.Table]
+	return isDropped && p.Table == t.dropping.Table
 }
 
 // savedPack is a pack in the folder of dropped tables and owners.

@@ -80,6 +80,8 @@ func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) 
 		rec.Payload = w.Payload
 		return err == nil && t.FlowPositions
 	case open:
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		if t.storedRuns == nil {
 			t.storedRuns = make(map[string]bool)
 		}
@@ -150,7 +152,7 @@ func (f *changeFrame) addMark(name string, seq clock.Seq, doc any) error {
 	if w, err := catalog.KeptRuns.Put(name, doc, 0); err == nil {
 		f.add(0, seq, w.PK,
 			row.Record{Seq: seq, Schema: w.Table.Version, Codec: w.Table.Codec, Payload: w.Payload}, nil)
-		f.rows-- // a mark is not a row
+		f.rows.Add(-1) // a mark is not a row
 	}
 	return f.err
 }

@@ -20,6 +20,8 @@ type hole struct {
 }
 
 func (t *taking) addHole(p apply.Part, to clock.Seq) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.delta.holes = append(t.delta.holes, hole{p, slices.Min(t.From), to})
 }
 

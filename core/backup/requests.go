@@ -32,7 +32,7 @@ const requestsKey = "requests %d %d/%d %d"
 // addValue adds a change that is no row, and is not counted as one.
 func (f *changeFrame) addValue(seq clock.Seq, key, val []byte) error {
 	f.add(0, seq, key, row.Record{Payload: val}, nil)
-	f.rows--
+	f.rows.Add(-1)
 	return f.err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -355,7 +356,8 @@ func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64)
 	}
 	// The last pack may have changes from after its own time, which only a later pack reaches.
 	reached := slices.Repeat([]clock.Seq{slices.Min(s.last.To)}, len(s.last.To))
-	t, err := b.probe(ctx, r.Scope, func(*store.View) ([]clock.Seq, error) { return reached, nil })
+	t, err := b.probe(ctx, r.Scope, apply.Part{},
+		func(*store.View) ([]clock.Seq, error) { return reached, nil })
 	if fault.Is(err, fault.CursorTooOld) {
 		return true, nil
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -26,6 +27,37 @@ func spread[T any](ctx context.Context, find func(give func(T) error) error,
 func forEach[T any](ctx context.Context, items []T, do func(T) error) error {
 	return inParallel(ctx, min(requestsAtOnce, len(items)), giveAll(items),
 		func(_ context.Context, item T) error { return do(item) })
+}
+
+// remoteReadsAtOnce is how many goroutines read a view with shards of other nodes. Each page of
+// those is a request, so a single reader would mostly wait.
+const remoteReadsAtOnce = 8
+
+// readEach calls do, which reads the view of a backup, with each item until a call fails.
+func readEach[T any](t *taking, items []T, do func(T) error) error {
+	workers := 1
+	if slices.ContainsFunc(t.allShards(), t.isRemote) {
+		workers = remoteReadsAtOnce
+	}
+	return inParallel(t.ctx, min(workers, len(items)), giveAll(items),
+		func(_ context.Context, item T) error { return do(item) })
+}
+
+// readAll is readEach for calls with a result. The results are in the order of the items.
+func readAll[T, R any](t *taking, items []T, do func(T) (R, error)) ([]R, error) {
+	results := make([]R, len(items))
+	return results, readEach(t, indexesOf(items), func(i int) (err error) {
+		results[i], err = do(items[i])
+		return err
+	})
+}
+
+func indexesOf[T any](items []T) []int {
+	indexes := make([]int, len(items))
+	for i := range indexes {
+		indexes[i] = i
+	}
+	return indexes
 }
 
 func giveAll[T any](items []T) func(give func(T) error) error {
@@ -75,11 +107,8 @@ func inParallel[T any](ctx context.Context, workers int, find func(give func(T) 
 
 // mapAll is forEach for calls with a result. The results are in the order of the items.
 func mapAll[T, R any](ctx context.Context, items []T, do func(T) (R, error)) ([]R, error) {
-	results, indexes := make([]R, len(items)), make([]int, len(items))
-	for i := range indexes {
-		indexes[i] = i
-	}
-	return results, forEach(ctx, indexes, func(i int) (err error) {
+	results := make([]R, len(items))
+	return results, forEach(ctx, indexesOf(items), func(i int) (err error) {
 		results[i], err = do(items[i])
 		return err
 	})

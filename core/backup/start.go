@@ -160,7 +160,7 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	}
 	note += unshared
 	err = b.change(ctx, r.ID, func(r *record) {
-		r.Kind, r.Base, r.At, r.Rows, r.Bytes = t.Kind, t.Base, t.At, t.rows, size
+		r.Kind, r.Base, r.At, r.Rows, r.Bytes = t.Kind, t.Base, t.At, t.rows.Load(), size
 		r.Encrypted = new(at.key != "")
 	})
 	if err != nil {
@@ -174,9 +174,9 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 			"column of SHOW BACKUPS has the time of the last shipment"
 	}
 	note += b.undeclaredNote() + b.encryptionNote(r.Scope)
-	w.Wrote(t.rows, size)
+	w.Wrote(t.rows.Load(), size)
 	w.Say("%s backup of %s: %d rows, including system tables, in %d bytes%s", t.Kind,
-		r.Scope, t.rows, size, note)
+		r.Scope, t.rows.Load(), size, note)
 	return nil
 }
 

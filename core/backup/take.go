@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -31,15 +32,21 @@ type taking struct {
 	parts  map[shardOf]store.Partition  // of the tables to be read, unless they are gone
 	delta  *delta                       // what has changed since the base; nil for a full backup
 	erased *erasure.List
-	w      *packWriter
-	pace   func(context.Context)
-	rows   int64
+	rows   atomic.Int64
 
-	withHistory bool // see history_take.go
+	// Changes are read side by side, and each frame of them is written with this turn.
+	writing turn
+	w       *packWriter
+	pace    func(context.Context)
 
+	dropping    apply.Part // the table or owner that a saved pack is limited to; see dropped.go
+	withHistory bool       // see history_take.go
+
+	mu         sync.Mutex      // for storedRuns, delta.holes and delta.changed during writeParts
 	storedRuns map[string]bool // ids of the unfinished runs in the pack
-	followers  *followers      // nil without FlowRuns
-	positions  *positions      // nil without FlowPositions
+
+	followers *followers // nil without FlowRuns
+	positions *positions // nil without FlowPositions
 
 	releaseFiles func()
 	endReading   func() // nil for a full backup
@@ -66,9 +73,14 @@ func incrementPace(newPace func(times int) func(context.Context)) func(context.C
 
 // begin fixes the state that a backup will have. base is nil for a full backup. The caller closes
 // the result.
-func (b *Backups) begin(ctx context.Context, at *place, about About, base *About) (
-	_ *taking, err error,
-) {
+func (b *Backups) begin(ctx context.Context, at *place, about About, base *About) (*taking, error) {
+	return b.beginFor(ctx, at, about, base, apply.Part{})
+}
+
+// beginFor is begin for only the changes of a dropped table or owner, unless that is zero.
+func (b *Backups) beginFor(ctx context.Context, at *place, about About, base *About,
+	dropped apply.Part,
+) (_ *taking, err error) {
 	about.Release, about.Database = b.Release, b.Database
 	about.FlowRuns = about.Owner == ""
 	if base != nil {
@@ -76,7 +88,8 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 	}
 	about.Counters = true
 	t := &taking{Backups: b, About: about, ctx: ctx, to: at, pool: at.newPool(ctx, base == nil),
-		pace: func(context.Context) {}, releaseFiles: sync.OnceFunc(b.Files.Hold())}
+		writing: make(turn, 1), pace: func(context.Context) {}, dropping: dropped,
+		releaseFiles: sync.OnceFunc(b.Files.Hold())}
 	defer func() {
 		if err != nil {
 			t.close()
@@ -117,12 +130,12 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 var errErasedHistory = fault.New(fault.CursorTooOld,
 	"an erasure has removed the history of a table")
 
-// probe surveys the changes of a scope since the seqs that from returns, and writes nothing. The
-// caller releases the view of the result.
-func (b *Backups) probe(ctx context.Context, scope Scope,
+// probe surveys the changes since the seqs that from returns, as beginFor does, and writes nothing.
+// The caller releases the view of the result.
+func (b *Backups) probe(ctx context.Context, scope Scope, dropped apply.Part,
 	from func(*store.View) ([]clock.Seq, error),
 ) (t *taking, err error) {
-	t = &taking{Backups: b, About: About{Scope: scope}, ctx: ctx}
+	t = &taking{Backups: b, About: About{Scope: scope}, ctx: ctx, dropping: dropped}
 	if t.view, err = b.openAll(ctx); err != nil {
 		return nil, err
 	}

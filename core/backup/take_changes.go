@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -57,17 +59,10 @@ func (t *taking) surveyChanges() error {
 	if err := t.surveyTables(); err != nil {
 		return err
 	}
-	for s := range t.To {
-		if err := t.surveyShard(ident.ShardID(s)); err != nil {
-			return err
-		}
+	if err := t.surveyShards(); err != nil {
+		return err
 	}
-	for id := range t.delta.shown {
-		if err := t.surveyShown(t.definition(id)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t.surveyShown()
 }
 
 // surveyTables finds the tables that came and went, in the history of the catalogue.
@@ -176,11 +171,33 @@ func (t *taking) definition(id ident.TableID) *ddl.Table {
 	return nil
 }
 
-// surveyShard adds the parts that a shard's journal names since the base.
-func (t *taking) surveyShard(s ident.ShardID) error {
-	j, err := t.Machine.Journal(s)
+// surveyShards adds the parts that the shards' journals name since the base.
+func (t *taking) surveyShards() error {
+	shards := t.view.Layout().All()
+	journals, err := readAll(t, shards, t.readJournal)
 	if err != nil {
 		return err
+	}
+	for i, s := range shards {
+		for p, state := range journals[i] {
+			def := t.definition(p.Table)
+			if def == nil || t.excludes(p.Owner) || !t.concerns(p) {
+				continue
+			}
+			t.delta.parts[shardPart{p, s}] = state
+			if err := t.locate(def, s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// readJournal returns the parts that a shard's journal names since the base.
+func (t *taking) readJournal(s ident.ShardID) (map[apply.Part]partState, error) {
+	j, err := t.Machine.Journal(s)
+	if err != nil {
+		return nil, err
 	}
 	named := make(map[apply.Part]partState)
 	for from := t.from(s); ; {
@@ -190,51 +207,82 @@ func (t *taking) surveyShard(s ident.ShardID) error {
 			return false
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, p := range page.Erased {
 			named[p] = partState{named[p].written, true}
 		}
 		if page.Next <= from || page.Next >= t.To[s] {
-			break
+			return named, nil
 		}
 		from = page.Next
 	}
-	for p, state := range named {
-		def := t.definition(p.Table)
-		if def == nil || t.excludes(p.Owner) {
-			continue
-		}
-		t.delta.parts[shardPart{p, s}] = state
-		if err := t.locate(def, s); err != nil {
-			return err
+}
+
+// surveyShown adds the owners of the tables that became visible. A restore fills those without
+// changes.
+func (t *taking) surveyShown() error {
+	places, err := t.locateShown()
+	if err != nil {
+		return err
+	}
+	owners, err := readAll(t, places, t.ownersIn)
+	if err != nil {
+		return err
+	}
+	for i, in := range places {
+		for _, u := range owners[i] {
+			key := shardPart{apply.Part{Table: in.table, Owner: u}, in.shard}
+			t.delta.parts[key] = partState{true, t.delta.parts[key].erased}
 		}
 	}
 	return nil
 }
 
-// surveyShown adds all owners of a table that became visible. A restore fills it without changes.
-func (t *taking) surveyShown(def *ddl.Table) error {
-	if def == nil {
-		return nil
-	}
-	if err := t.locateAll(def); err != nil {
-		return err
-	}
-	for _, s := range t.shardsOf(def) {
-		p, ok := t.parts[shardOf{def.ID, s}]
-		if !ok {
+// locateShown returns the partitions of the tables that became visible. For a saved pack, it
+// forgets those that the drop does not affect.
+func (t *taking) locateShown() (places []shardOf, err error) {
+	owner := t.dropping.Owner
+	for id := range t.delta.shown {
+		def := t.definition(id)
+		wanted := t.concerns(apply.Part{Table: id, Owner: owner})
+		if !wanted || owner != "" && t.defs[id] == nil {
+			delete(t.delta.shown, id)
+		}
+		if def == nil || !wanted {
 			continue
 		}
-		if err := t.owners(p, func(u ident.UserID) error {
-			key := shardPart{apply.Part{Table: def.ID, Owner: u}, s}
-			t.delta.parts[key] = partState{true, t.delta.parts[key].erased}
-			return nil
-		}); err != nil {
-			return err
+		shards := t.shardsOf(def)
+		if owner != "" {
+			shards = []ident.ShardID{def.ShardIn(t.view.Layout(), owner)}
+		}
+		for _, s := range shards {
+			if err := t.locate(def, s); err != nil {
+				return nil, err
+			}
+			if _, ok := t.parts[shardOf{id, s}]; ok {
+				places = append(places, shardOf{id, s})
+			}
 		}
 	}
-	return nil
+	return places, nil
+}
+
+// ownersIn returns those who have records in a partition, and belong in the pack.
+func (t *taking) ownersIn(in shardOf) (list []ident.UserID, err error) {
+	if u := t.dropping.Owner; u != "" && t.Owner == "" {
+		keys := prefixed(row.UserPrefix(u, 0))
+		it := t.view.Scan(t.parts[in], store.Range{Lo: keys.lo, Hi: keys.hi})
+		if it.Next() {
+			list = append(list, u)
+		}
+		return list, it.Close()
+	}
+	err = t.owners(t.parts[in], func(u ident.UserID) error {
+		list = append(list, u)
+		return nil
+	})
+	return list, err
 }
 
 // hasChanges reports whether an increment would have anything.
@@ -282,22 +330,24 @@ func (t *taking) writeParts(saved map[apply.Part]bool) error {
 			}
 		}
 	}
-	for key, state := range t.delta.parts {
+	err := readEach(t, slices.Collect(maps.Keys(t.delta.parts)), func(key shardPart) (err error) {
 		if t.leaving(key.Owner) || saved[apply.Part{Table: key.Table}] {
-			continue
+			return nil
 		}
 		_, there := t.parts[shardOf{key.Table, key.shard}]
-		var err error
 		if there {
-			err = t.writePart(key, state, saved[apply.Part{Owner: key.Owner}])
+			err = t.writePart(key, t.delta.parts[key], saved[apply.Part{Owner: key.Owner}])
 		}
 		// The files of a dropped table are deleted before its partitions.
 		if d, ok := t.delta.dropped[key.Table]; ok && (!there || fault.Is(err, fault.NotFound) ||
 			fault.Is(err, fault.Corruption)) {
 			t.addHole(key.Part, d.at)
-		} else if err != nil {
-			return err
+			return nil
 		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	return t.writeHoles()
 }
@@ -310,7 +360,6 @@ func (t *taking) writePart(key shardPart, state partState, saved bool) error {
 	if err := t.checkHistory(tb, key.shard); err != nil {
 		return err
 	}
-	rows := t.rows
 	f := &changeFrame{taking: t, table: def.ID, owner: key.Owner, def: def, from: tb}
 	gone, err := tb.ErasedUpTo(t.view, key.Owner)
 	if err != nil {
@@ -338,7 +387,9 @@ func (t *taking) writePart(key shardPart, state partState, saved bool) error {
 	if err := f.changesAfter(max(from, gone)); err != nil {
 		return err
 	}
-	if t.rows > rows {
+	if f.added {
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		t.delta.changed[key.Part] = true
 	}
 	return nil

@@ -146,7 +146,7 @@ func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) e
 					f.err = err
 					continue
 				}
-				t.rows++
+				t.rows.Add(1)
 				sums.add(u, pk, rec.Seq)
 				// A run may be stored in pieces, and filter may have changed a document.
 				if rec.Run != 0 || def.Kind == ddl.SystemTable {
