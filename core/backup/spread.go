@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 
@@ -40,7 +41,15 @@ func readEach[T any](t *taking, items []T, do func(T) error) error {
 		workers = remoteReadsAtOnce
 	}
 	return inParallel(t.ctx, min(workers, len(items)), giveAll(items),
-		func(_ context.Context, item T) error { return do(item) })
+		func(_ context.Context, item T) (err error) {
+			defer func() { // the job's own goroutine would not see a panic here
+				if p := recover(); p != nil {
+					t.Storages.Logger.Error("a backup panicked", "panic", p, "stack", string(debug.Stack()))
+					err = fault.New(fault.Internal, "the backup failed with an internal error; see the server log")
+				}
+			}()
+			return do(item)
+		})
 }
 
 // readAll is readEach for calls with a result. The results are in the order of the items.

@@ -322,7 +322,8 @@ func (t *taking) writeChanges() error {
 // the tables and owners whose last changes are in the pack already.
 func (t *taking) writeParts(saved map[apply.Part]bool) error {
 	for id := range t.delta.shown { // the journal has no names of restored rows
-		if d, ok := t.delta.dropped[id]; ok && !saved[apply.Part{Table: id}] {
+		// The saved pack of an owner has located only one shard.
+		if d, ok := t.delta.dropped[id]; ok && !saved[apply.Part{Table: id}] && t.dropping.Owner == "" {
 			for _, s := range t.shardsOf(d.def) {
 				if _, ok := t.parts[shardOf{id, s}]; !ok {
 					t.addHole(apply.Part{Table: id, Owner: t.Owner}, d.at)
