@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -145,4 +146,28 @@ func TestErase_afterAFailedCompaction(t *testing.T) {
 	if left := coldFilesOfAlice(t, dir); len(left) > 0 {
 		t.Errorf("she is still in %v", left)
 	}
+}
+
+// Other owners' unused files may be many, or in a storage that is down.
+func TestErase_sweepsOnlyTablesWithTheUsersSegments(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	b := open(t, t.TempDir(), engine.Options{Shards: 1,
+		WrapStorages: func(s cold.Storages) cold.Storages { return enginetest.FailWhile(&down, s) }})
+	b.Chat()
+	b.Run(root, "CREATE TABLE chat.other (id INT PRIMARY KEY)")
+	for _, insert := range []string{"INSERT INTO chat.other VALUES (1)", "INSERT INTO chat.other VALUES (2)"} {
+		b.Run(bob, insert)
+		b.Run(root, "WAIT FOR JOB '"+b.Job(root, "FLUSH TABLE chat.other")+"'")
+	}
+	reader := b.DB.Owners().DB.View() // keeps the files that the compaction replaces
+	release := sync.OnceFunc(reader.Release)
+	defer release()
+	b.Job(root, "COMPACT TABLE chat.other")
+	testkit.Eventually(t, "bob's segments to be replaced", func() bool {
+		return b.Rows(root, "SELECT COUNT(*) FROM system.manifest WHERE status = 'dying'") == "2"
+	})
+	down.Store(true)
+	release()
+	b.erased(b.Run(root, "ERASE USER 'alice'"))
 }

@@ -43,12 +43,12 @@ type stores struct {
 func (o *Owners) newStores() stores {
 	rows := rowStore{o, ownerdata.PerShard(o.Nodes, "count rows", o.countRows)}
 	contents := fileStore{o, ownerdata.PerShard(o.Nodes, "count files", o.countFiles)}
+	segments := segmentStore{o: o,
+		counts: ownerdata.PerShard(o.Nodes, "count segments", o.countSegments),
+		tables: remote.New(o.Nodes, "tables with segments", o.tablesWithSegments)}
 	activity := o.newActivityStore()
 	return stores{
-		owned: []ownerdata.Store{
-			exportStore{o: o}, jobStore{o: o}, rows, contents,
-			segmentStore{o: o, counts: ownerdata.PerShard(o.Nodes, "count segments", o.countSegments)},
-		},
+		owned:     []ownerdata.Store{exportStore{o: o}, jobStore{o: o}, rows, contents, segments},
 		rows:      rows,
 		authors:   authorStore{Owners: o},
 		documents: o.documentStores(),
@@ -134,20 +134,28 @@ type segmentStore struct {
 	ownerdata.NotExported
 	o      *Owners
 	counts shardCounter
+	tables *remote.Func[ownerdata.Subject, ident.TableID]
 }
 
 func (segmentStore) Name() string { return "segments with the user's cold rows" }
 
-// Erase sweeps the segments that no row points to any more.
+// Erase sweeps the segments that no row points to any more. A sweep covers all owners of a table
+// and waits for older reads, so it leaves out the tables in which the user has no segments.
 func (s segmentStore) Erase(ctx context.Context, of ownerdata.Subject) (n int64, err error) {
+	shard := s.o.shard(of.User)
+	used, err := s.tables.List(ctx, []ident.ShardID{shard}, of)
+	all := fault.Is(err, fault.Unsupported) // the leader runs release 0.4
+	if err != nil && !all {
+		return 0, err
+	}
 	for _, t := range s.o.tables() {
-		if !t.HasColdTier() {
+		if !t.HasColdTier() || !all && !slices.Contains(used[shard], t.ID) {
 			continue
 		}
 		files := 0
 		w := job.NewWork(job.Request{Kind: job.Sweep, TableID: t.ID})
-		err := s.o.Work.Run(ctx, w, []ident.ShardID{s.o.shard(of.User)}, func(all *job.Done) string {
-			files = all.Files
+		err := s.o.Work.Run(ctx, w, []ident.ShardID{shard}, func(done *job.Done) string {
+			files = done.Files
 			return ""
 		})
 		n += int64(files)
@@ -175,6 +183,29 @@ func (o *Owners) countSegments(_ context.Context, s ident.ShardID, of ownerdata.
 		}
 	}
 	return n, nil
+}
+
+// tablesWithSegments emits the tables in which a user has segments, in whichever state.
+func (o *Owners) tablesWithSegments(_ context.Context, s ident.ShardID, of ownerdata.Subject,
+	emit func(ident.TableID) error,
+) error {
+	v := o.DB.View()
+	defer v.Release()
+	for _, t := range o.tables() {
+		part, ok := o.DB.Partition(t.Partition(s))
+		if !ok {
+			continue
+		}
+		found := false
+		err := manifest.Of(v, part, of.User, func(*manifest.Entry) error { found = true; return nil })
+		if found && err == nil {
+			err = emit(t.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fileStore is the contents of files, and uploads. The rows that list files are rowStore's.
