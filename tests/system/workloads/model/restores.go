@@ -94,9 +94,23 @@ func (s *sequence) restoreCopy(r restoreRequest) restored {
 		s.expect("a failed restore left tables", name, newState())
 		return result
 	}
+	if strings.Contains(result.message, "have lost grants") {
+		s.reopenReplaced(name)
+	}
 	s.expectRestored(name, r.path, result)
 	s.exec("DROP NAMESPACE %s CASCADE", name)
 	return result
+}
+
+// reopenReplaced lets users read the USER tables of a copy whose names now belong to SHARED tables.
+// A restore closes those, because it can't tell who may still read the rows.
+func (s *sequence) reopenReplaced(ns string) {
+	sql := "SELECT name FROM system.tables WHERE kind = 'USER' AND namespace = '" + ns + "'"
+	for _, values := range s.query(root, sql)[0].Strings() {
+		if t := s.tables[values[0]]; t != nil && t.shared {
+			s.exec("GRANT SELECT ON %s.%s TO user", ns, t.name)
+		}
+	}
 }
 
 // expectRestored compares a restored namespace with the model. It returns the matching state, or
