@@ -33,7 +33,7 @@ func (r *restoring) restrictCopies(tables []*ddl.Table) {
 		}
 	}
 	r.noteNames("these tables of the copy have lost grants, READERS or ACCESS, because the original "+
-		"has too or is STRICT", names)
+		"has too, is STRICT or is now of another type", names)
 }
 
 // restrict removes the readers of t that present lacks, or all users, and reports whether it did.
