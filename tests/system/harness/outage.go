@@ -31,6 +31,9 @@ func outageFaults() []Fault {
 	return faults
 }
 
+// HasOutage reports whether a node may be out of reach for more than a minute.
+func (s Scenario) HasOutage() bool { return s.Has(outageFaults()...) }
+
 func (s strike) causeOutage(ctx context.Context) error {
 	if err := s.upgrade(ctx); err != nil { // the previous release takes minutes to recover
 		return err

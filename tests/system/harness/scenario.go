@@ -59,7 +59,7 @@ func (s Scenario) Validate() error {
 		return errors.New("the engine redis needs a single server")
 	case s.Has(MoveLeader) && s.Nodes == 1:
 		return errors.New("the fault move-leader needs more than one node")
-	case s.Has(outageFaults()...) && s.Nodes < Replicas:
+	case s.HasOutage() && s.Nodes < Replicas:
 		return fmt.Errorf("the faults %v need at least %d nodes", outageFaults(), Replicas)
 	}
 	return nil

@@ -27,8 +27,9 @@ func settings(s harness.Scenario) []string {
 	} else {
 		env = append(env, "KALAMDB_JOBS_BACKOFF=10ms", "KALAMDB_JOBS_MAX_BACKOFF=100ms")
 	}
-	if s.Has(harness.Replace) { // an erasure needs the lost node until the cluster has removed it
-		env = append(env, "KALAMDB_JOBS_MAX_BACKOFF=10s")
+	// An erasure needs a lost node until it is back, or until the cluster has removed it.
+	if s.HasOutage() || s.Has(harness.Replace) {
+		env = append(env, "KALAMDB_JOBS_MAX_BACKOFF=20s")
 	}
 	if s.Rand("backup key").IntN(2) == 0 {
 		env = append(env, "KALAMDB_BACKUP_KEY=a-key-that-encrypts-the-backups-of-tests")
