@@ -44,7 +44,7 @@ func TestScenarios(t *testing.T) {
 	statements := &coverage{unavailable: r.unavailable}
 	r.Observe = statements.observe
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, max(1, *concurrent))
+	slots := make(chan struct{}, scenariosAtOnce(usualConcurrency))
 	for i, s := range scenarios {
 		if _, err := exec.LookPath("redis-server"); s.engine == "redis" && err != nil {
 			t.Run("engine redis", func(t *testing.T) { t.Skip(err) })

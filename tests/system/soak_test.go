@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -21,7 +22,7 @@ import (
 var (
 	duration   = flag.Duration("duration", 0, "start random scenarios for this long")
 	runs       = flag.Int("runs", 0, "start at least this many random scenarios")
-	concurrent = flag.Int("concurrent", 3, "scenarios that run at the same time")
+	concurrent = flag.Int("concurrent", 0, "scenarios that run at the same time; 0 chooses up to 3")
 	keepGoing  = flag.Bool("keep-going", false, "start more scenarios after a failure")
 	replay     = flag.String("replay", "", "repeat the scenario in this folder of a failure")
 
@@ -32,6 +33,11 @@ var (
 	phases        = flag.Int("phases", 4, "faults in each scenario")
 	exact         = flag.Bool("exact", false, "set mysql.exact in all scenarios instead of half of them")
 )
+
+const usualConcurrency = 3
+
+// scenariosAtOnce returns the value of -concurrent, or else as many as fit the machine.
+func scenariosAtOnce(fit int) int { return max(1, cmp.Or(*concurrent, min(fit, usualConcurrency))) }
 
 // checkSoakFlags refuses a command line of which some part would have no effect.
 func checkSoakFlags() error {
@@ -66,7 +72,7 @@ func TestSoak(t *testing.T) {
 	var started atomic.Uint64
 	var wg sync.WaitGroup
 	deadline := time.Now().Add(*duration)
-	for range max(1, *concurrent) {
+	for range scenariosAtOnce(runtime.NumCPU() / 2) { // a random scenario keeps two processors busy
 		wg.Go(func() {
 			for r.ctx.Err() == nil && (*keepGoing || !t.Failed()) {
 				n := started.Add(1) - 1
