@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -103,13 +104,13 @@ func (s *sequence) restoreCopy(r restoreRequest) restored {
 }
 
 // reopenReplaced lets users read the USER tables of a copy whose names now belong to SHARED tables.
-// A restore closes those, because it can't tell who may still read the rows.
+// A restore closes those, because it can't tell who may still read the rows. The model's own tables
+// don't say which they are, since a new server may have been restored to an earlier moment.
 func (s *sequence) reopenReplaced(ns string) {
-	sql := "SELECT name FROM system.tables WHERE kind = 'USER' AND namespace = '" + ns + "'"
+	const tables = "SELECT name FROM system.tables WHERE kind = '%s' AND namespace = '%s'"
+	sql := fmt.Sprintf(tables+" AND name IN ("+tables+")", "USER", ns, "SHARED", s.ns)
 	for _, values := range s.query(root, sql)[0].Strings() {
-		if t := s.tables[values[0]]; t != nil && t.shared {
-			s.exec("GRANT SELECT ON %s.%s TO user", ns, t.name)
-		}
+		s.exec("GRANT SELECT ON %s.%s TO user", ns, values[0])
 	}
 }
 
