@@ -364,10 +364,7 @@ func (s *Self) led(shard ident.ShardID, node ident.NodeID, term uint64) {
 	}
 	s.Duty.led(shard, node, term)
 	if node == s.Node { // the nodes without a replica learn of it from greetings
-		select {
-		case s.greetNow <- struct{}{}:
-		default:
-		}
+		startRound(s.greetNow)
 	}
 	for _, f := range told {
 		f(shard, node, term)

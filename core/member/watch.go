@@ -51,23 +51,25 @@ type Heard struct {
 }
 
 // Serve greets until ctx ends. It greets each node on its own, so that a silent one does not delay
-// the news from the others.
+// the news from the others. A round that finds a greeting under way is made up for when that ends.
 func (w *Watch) Serve(ctx context.Context) {
 	tick := time.NewTicker(cmp.Or(w.every, watchEvery))
 	defer tick.Stop()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	var pending sync.Map // of ident.NodeID: the nodes that are being greeted
+	var due sync.Map // for each node that is being greeted: its Node if it is due again, else nil
 	for periodic := true; ; {
 		if periodic && w.beforeRound != nil {
 			w.beforeRound()
 		}
 		nodes, _ := w.others() // if the members can't be read, what was heard before stays
 		for _, n := range nodes {
-			if _, busy := pending.LoadOrStore(n.ID, nil); !busy {
+			if _, busy := due.Swap(n.ID, n); !busy {
 				wg.Go(func() {
-					defer pending.Delete(n.ID)
-					w.greet(ctx, n)
+					for ctx.Err() == nil && !due.CompareAndDelete(n.ID, nil) {
+						latest, _ := due.Swap(n.ID, nil)
+						w.greet(ctx, latest.(Node))
+					}
 				})
 			}
 		}
@@ -79,6 +81,14 @@ func (w *Watch) Serve(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// startRound makes Serve greet all nodes now. It does not block.
+func startRound(greetNow chan<- struct{}) {
+	select {
+	case greetNow <- struct{}{}:
+	default:
 	}
 }
 
@@ -275,6 +285,7 @@ func (w *Watch) greet(ctx context.Context, n Node) Heard {
 		w.Logger.Warn("a cluster node is not responding", "node", n.ID, "error", h.Err)
 	case h.Err == nil && was != nil:
 		w.Logger.Info("a cluster node is responding again", "node", n.ID)
+		startRound(w.greetNow) // the others report a broken link until they hear of this
 	}
 	return h
 }

@@ -117,3 +117,17 @@ func TestReports_allGroupsWithoutTheUsersShard(t *testing.T) {
 		}
 	})
 }
+
+// TestReports_healedPort ends an outage at each point between two greetings.
+func TestReports_healedPort(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startThreeNodes(t, 1, 2)
+		port := c.Nodes[3].API
+		cut := outage.Links{{From: 1, To: 3, Port: port}, {From: 2, To: 3, Port: port}}
+		for lasts := 12 * time.Second; lasts < 16*time.Second; lasts += 250 * time.Millisecond {
+			if err := c.Run(t.Context(), []outage.Step{{Cut: cut, Lasts: lasts}}); err != nil {
+				t.Errorf("after an outage of %v: %v", lasts, err)
+			}
+		}
+	})
+}
