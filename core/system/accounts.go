@@ -7,6 +7,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -44,6 +45,9 @@ type account struct {
 // user looks at theirs.
 const maxAccounts = 10_000
 
+var errAccountsIncomplete = fault.New(fault.NoQuorum, "this node is catching up with its cluster, "+
+	"or has left it, and lacks some accounts; try again, or use another node")
+
 // NewAccounts returns the accounts that the system group has.
 func NewAccounts(t *Tables) (*Accounts, error) {
 	cache, err := lru.New[ident.UserID, *account](maxAccounts)
@@ -68,8 +72,10 @@ func (a *Accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
 	if ok && kept.seen.Load() == changes {
 		return kept.user, kept.seq, nil
 	}
+	held := a.tables.Log.Holds(ident.SystemShard)
 	v := db.View()
 	defer v.Release()
+	held = held && a.tables.Log.Holds(ident.SystemShard)
 	if ok && kept.seq > 0 { // saves decoding an account that has not changed
 		seq, err := catalog.KeptUsers.Seq(db, v, string(id))
 		if err != nil {
@@ -83,6 +89,9 @@ func (a *Accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
 	u := new(ddl.User)
 	seq, err := catalog.KeptUsers.Get(db, v, string(id), u)
 	if err == nil && seq == 0 {
+		if !held { // a snapshot is half installed, and may still bring the account
+			return nil, 0, errAccountsIncomplete
+		}
 		if u = nil; a.Erased != nil {
 			u, err = a.Erased(id)
 		}
