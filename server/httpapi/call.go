@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
@@ -48,6 +49,7 @@ func (a *API) call(x *exchange) error {
 		took = reply.NoTook
 	}
 	if err != nil {
+		err = replica.NotForwarded(err)
 		a.logFailure(x.w, x.r, err)
 		if id.Caller == principal.Visitor {
 			err = principal.ConcealFromVisitor(err, strings.TrimPrefix(x.r.URL.Path, pathCall))

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
@@ -56,6 +57,7 @@ func (a *API) sql(x *exchange) error {
 	}
 	status := http.StatusOK
 	if err != nil {
+		err = replica.NotForwarded(err)
 		a.logFailure(x.w, x.r, err)
 		status = statusOf(x.w, err)
 	}

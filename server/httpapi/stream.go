@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/server/rowform"
 )
 
@@ -37,6 +38,7 @@ func (a *API) stream(x *exchange, form *rowform.Form) error {
 	if err == nil || !to.begun {
 		return err
 	}
+	err = replica.NotForwarded(err)
 	a.logFailure(x.w, x.r, err)
 	if to.broken || !out.Fail(err) {
 		panic(http.ErrAbortHandler) // the one way to tell that more was to come

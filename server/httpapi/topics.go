@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -143,6 +144,7 @@ func (a *API) topic(f endpoint) endpoint {
 		if err == nil {
 			return nil
 		}
+		err = replica.NotForwarded(err)
 		a.logFailure(x.w, x.r, err)
 		e := fault.From(err)
 		code := string(e.Code)

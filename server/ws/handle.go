@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -35,6 +36,7 @@ func (c *conn) handleSafely(msg []byte) {
 	}()
 	c.unknown = nil
 	if id, err := c.handle(msg); err != nil {
+		err = replica.NotForwarded(err)
 		c.logFailure(c.called, err)
 		c.send(c.speaks().appendError(nil, id, err, wire.Warnings(c.unknown)...))
 	}
@@ -195,7 +197,7 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 // credentials; another one's subscriptions end before anything else is told. A
 // failure closes the connection.
 func (c *conn) welcome(id session.Identity, err error) {
-	if err != nil {
+	if err = replica.NotForwarded(err); err != nil {
 		c.send(appendAuthError(nil, err))
 		c.close(err)
 		return
@@ -309,7 +311,7 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	account, err := c.chargeMessage(who, msg)
 	if err == nil {
 		defer account.Close()
-		err = c.execute(c.ctx, who, &m, enc)
+		err = replica.NotForwarded(c.execute(c.ctx, who, &m, enc))
 	}
 	c.logFailure(cmp.Or(m.RequestID, c.called), err)
 	outcome := sqljson.Outcome{Err: err, Took: sqljson.NoTook, RequestID: m.RequestID}

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/trace"
@@ -265,6 +266,7 @@ var errUpgrade = fault.New(fault.MalformedRequest,
 	"this is a WebSocket endpoint; send an upgrade request, or use POST %s", wire.PathSQL)
 
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	err = replica.NotForwarded(err)
 	status := reply.Headers(w, err)
 	if err == errUpgrade {
 		status = http.StatusUpgradeRequired

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
 // maxRedirectBytes bounds redirect_to, which travels to the provider inside the state.
@@ -96,7 +97,7 @@ func (list allowList) check(text string) (target, error) {
 
 // withError returns the location that reports an error to the app.
 func withError(redirectTo string, err error) string {
-	f := fault.From(err)
+	f := fault.From(replica.NotForwarded(err))
 	message := f.Message
 	if f.Code == fault.Internal {
 		message = "internal error; see the server's log for details"

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
 // Options configure a Server. All fields are required.
@@ -137,6 +138,7 @@ func decodeArguments(text json.RawMessage, args any) error {
 
 // failure returns an error as a tool's result, so that the model can read it and try again.
 func (c *toolCall) failure(tool string, err error) (*mcp.CallToolResult, error) {
+	err = replica.NotForwarded(err)
 	if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
 		c.Logger.Error("an MCP tool failed", "tool", tool, "request_id", c.base.Called, "error", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -160,7 +161,7 @@ func (c *conn) writeEOF(st status) {
 const maxErrorMessage = 500
 
 func (c *conn) writeError(err error) {
-	e := fault.From(err)
+	e := fault.From(replica.NotForwarded(err))
 	if e.Code == fault.Internal || e.Code == fault.Corruption {
 		c.server.opts.Logger.Error("a MySQL command failed", "connection", c.id,
 			"remote", c.host, "error", err)
