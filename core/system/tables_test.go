@@ -181,3 +181,28 @@ func (l *heldLog) Propose(_ context.Context, c *command.Command) (apply.Outcome,
 	l.commands = append(l.commands, c)
 	return apply.Outcome{}, nil
 }
+
+// installing is the log of a node that is installing a snapshot.
+type installing struct{ replica.Log }
+
+func (installing) Holds(ident.ShardID) bool { return false }
+
+func TestAccounts_noneIsMissingDuringASnapshot(t *testing.T) {
+	tables := open(t)
+	accounts, err := system.NewAccounts(tables)
+	if err == nil {
+		err = accounts.PutAccount(t.Context(), &ddl.User{ID: "alice"}, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	tables.Log = installing{tables.Log}
+	if u, _, err := accounts.Account("alice"); u == nil || err != nil {
+		t.Errorf("an account that has arrived is %v, %v", u, err)
+	}
+	for range 2 {
+		if u, _, err := accounts.Account("bob"); !fault.CodeOf(err).Info().Retryable {
+			t.Errorf("an account that may still arrive is %v, %v; want a retryable error", u, err)
+		}
+	}
+}
