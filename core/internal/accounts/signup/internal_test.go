@@ -113,10 +113,12 @@ func FuzzSpellings(f *testing.F) {
 	f.Add("Straße", "STRASSE")
 	f.Add("e\u0301\u0323", "Ẹ\u0301")
 	f.Add("ana", "an\xff")
-	f.Fuzz(func(t *testing.T, id, stored string) {
+	f.Add("0", "\x000")
+	f.Fuzz(func(t *testing.T, id, key string) {
 		if _, err := parseNewID(id); err != nil {
 			return
 		}
+		stored, _, _ := strings.Cut(key, "\x00") // as idRange.search reads a key
 		for _, names := range spellingsOf(id) {
 			found, _ := leapfrog([]string{stored}, names)
 			if (found != nil) != names.include(stored) {
