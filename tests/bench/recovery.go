@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 	"github.com/kalamdb/kalamdb-go/tests/system/outage"
@@ -193,6 +194,7 @@ func (s *recoverySite) startBalancer(ctx context.Context) (url string, stop func
 				target = s.other
 			}
 			r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(target.URL, "://")
+			blackbox.LimitBody(r.Out)
 		}})
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // serverWithFactor returns the URL of a server on which alice's login needs the code 123456, once.
@@ -36,6 +37,7 @@ func serverWithFactor(t *testing.T) string {
 				return
 			}
 		}
+		blackbox.LimitBody(r)
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)

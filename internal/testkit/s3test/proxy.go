@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Proxy is an HTTP proxy on loopback in front of a Server. It delays and counts requests, like a
@@ -39,6 +41,7 @@ func (s *Server) NewProxy() *Proxy {
 	forward := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(target)
 		r.Out.Host = r.In.Host // the signature covers it
+		blackbox.LimitBody(r.Out)
 	}}
 	p := &Proxy{forward: forward, counts: map[string]int{}}
 	server := httptest.NewServer(p)

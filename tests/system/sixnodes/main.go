@@ -114,6 +114,7 @@ func roundRobin(nodes blackbox.Cluster) http.Handler {
 			n := nodes[requests.Add(1)%uint64(len(nodes))]
 			r.SetURL(&url.URL{Scheme: "http", Host: fmt.Sprint(n.Host, ":", n.Port)})
 			r.Out.Host = r.In.Host
+			blackbox.LimitBody(r.Out)
 		},
 	}
 }
