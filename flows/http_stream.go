@@ -27,9 +27,10 @@ import (
 // since its last write. So a slow write never makes the service look silent.
 //
 // Unlike other writes of a flow, these must not be recognized as repeats by a later attempt, which
-// gets a different text. Their request ids therefore have a random part for each attempt. A write
-// of an earlier attempt may still arrive late, for example from a deposed leader, so the step ends
-// by correcting the column if it differs from the text.
+// gets a different text. Their request ids therefore have a random part for each attempt, and they
+// are conditional on the shard's lease, so that a deposed leader can't change a finished text. An
+// earlier attempt under the same lease may still have a write on its way, so the step ends by
+// correcting the column if it differs from the text.
 
 const (
 	stoppedColumn = "stopped"
@@ -235,7 +236,7 @@ func (w *textWriter) execute(ctx context.Context, sql string, params []value.Val
 	ctx, cancel := w.run.withTimeout(ctx)
 	defer cancel()
 	w.statements++
-	return w.stream.Run(ctx, id, exec.Request{SQL: sql, Params: params,
+	return w.stream.Run(w.stream.withLease(ctx), id, exec.Request{SQL: sql, Params: params,
 		Namespace: w.run.namespace(), Depth: w.run.Event.Depth + 1,
 		RequestID: fmt.Sprintf("%s/%d", w.attempt, w.statements)}, sink)
 }

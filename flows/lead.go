@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -166,6 +167,17 @@ func (sh *shard) Run(ctx context.Context, id session.Identity, req exec.Request,
 		return err
 	}
 	return sh.Service.Run(ctx, id, req, sink)
+}
+
+// withLease returns a context whose statements commit only while the lease is this one.
+func (sh *shard) withLease(ctx context.Context) context.Context {
+	t := sh.fence.Table
+	if t == nil { // a client's statement, as in Run
+		return ctx
+	}
+	return readset.WithLease(ctx, &readset.Lease{Key: sh.fence.PK, Seq: sh.fence.Expect,
+		Target: readset.Target{Table: t.ID, Schema: t.Version, Shard: sh.id,
+			Partition: t.Partition(sh.id)}})
 }
 
 // write commits writes under the lease, and returns the seq of the last one. An error ends the

@@ -194,6 +194,9 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		if err := w.addOwnReads(ctx, &reads, st, writes, c); err != nil {
 			return 0, Answer{}, err
 		}
+		if err := w.addLease(ctx, &reads, st.View); err != nil {
+			return 0, Answer{}, err
+		}
 	}
 	charged, err := w.charge(ctx, st.View, writes, files)
 	if err != nil {

@@ -33,6 +33,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -197,9 +198,12 @@ func (r *Router) Run(
 		err = r.opts.Here.Run(ctx, id, req, sink)
 	}
 	e := elsewhere(err)
-	switch {
-	case e == nil:
+	if e == nil {
 		return err
+	}
+	switch lease := readset.LeaseOf(ctx); {
+	case lease != nil && lease.Shard == e.Shard: // the other node would not check the lease
+		return r.unanswered(readset.ErrLeaseLost)
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
 		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and a statement in a transaction "+
 			"or with bound rows cannot be forwarded; send it outside the transaction and without "+

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/route"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -435,6 +436,19 @@ func TestRouter_CountsWhatNoNodeHasRun(t *testing.T) {
 		err := r.Run(t.Context(), session.Identity{}, exec.Request{SQL: "DELETE FROM t", Bind: tt.bind}, nil)
 		if err == nil || !slices.Equal(first.codes, tt.want) {
 			t.Errorf("%s: counted %v, want %v; error %v", name, first.codes, tt.want, err)
+		}
+	}
+}
+
+func TestRouter_KeepsAStatementWithItsLease(t *testing.T) {
+	t.Parallel()
+	for shard, want := range map[ident.ShardID]error{4: readset.ErrLeaseLost, 5: nil} {
+		s := new(street)
+		r := s.router(away, func(session.Identity, exec.Request, exec.Sink) error { return nil }, nil)
+		ctx := readset.WithLease(t.Context(), &readset.Lease{Target: readset.Target{Shard: shard}})
+		err := r.Run(ctx, session.Identity{}, exec.Request{SQL: "a"}, nil)
+		if !errors.Is(err, want) || (s.calls == 0) != (want != nil) {
+			t.Errorf("with a lease of shard %d: got %v after %d calls, want %v", shard, err, s.calls, want)
 		}
 	}
 }

@@ -43,10 +43,10 @@ func leaderOf(t *testing.T, c *outage.Cluster, shard int) int {
 }
 
 // startThreeNodes starts a cluster in which one node leads the system shard, and one all others.
-func startThreeNodes(t *testing.T, systemLeader, otherLeader int) *outage.Cluster {
+func startThreeNodes(t *testing.T, systemLeader, otherLeader int, settings ...string) *outage.Cluster {
 	defer func(size int) { *nodes = size }(*nodes)
 	*nodes = 3
-	c, settle := startCluster(t)
+	c, settle := startCluster(t, settings...)
 	for shard, leader := range []int{systemLeader, otherLeader, otherLeader, otherLeader, otherLeader} {
 		timeSQL(t, c.Nodes[1].Root, "CLUSTER TRANSFER LEADER OF %d TO %d", shard, leader)
 	}

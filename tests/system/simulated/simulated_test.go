@@ -85,7 +85,7 @@ func simulate(t *testing.T, test func(*testing.T)) {
 }
 
 // startCluster returns a settled cluster, and a function that waits until it has settled again.
-func startCluster(t *testing.T) (_ *outage.Cluster, settle func()) {
+func startCluster(t *testing.T, settings ...string) (_ *outage.Cluster, settle func()) {
 	life, end := context.WithCancel(context.Background())
 	w := &network{life: life, listeners: map[netip.AddrPort]*listener{}}
 	t.Cleanup(func() {
@@ -101,7 +101,8 @@ func startCluster(t *testing.T) (_ *outage.Cluster, settle func()) {
 		fmt.Fprintln(t.Output(), time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 	}}
 	for _, n := range members {
-		startServer(t, host{w, n.ID}, append(members.Settings(n.ID), "KALAMDB_SERVER_HOST="+n.Host))
+		startServer(t, host{w, n.ID}, slices.Concat(members.Settings(n.ID), settings,
+			[]string{"KALAMDB_SERVER_HOST=" + n.Host}))
 		c.Nodes[n.ID] = connect(host{w, clients}, n)
 	}
 	settle = func() {

@@ -53,8 +53,11 @@ func generate(root *actor) script {
 			asks := min(root.steps, maxAsks)
 			ana.await(asks, "SELECT COUNT(*) FROM @.asks WHERE outcome = 'stop1'")
 			ana.expect(asks, "SELECT COUNT(*) FROM @.notes")
-			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes "+
-				"ON answer = CONCAT('Wait.\n\nI noted ', token) WHERE who = '@_ana'%s", hasParts)
+			const isWhole = "answer = CONCAT('Wait.\n\nI noted ', token)"
+			ana.expect("", "SELECT id, answer, parts FROM @.asks WHERE NOT EXISTS "+ // for the message
+				"(SELECT 1 FROM @.notes WHERE %s%s)", isWhole, hasParts)
+			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes ON %s WHERE who = '@_ana'%s",
+				isWhole, hasParts)
 		},
 		last: imported.last,
 	}
