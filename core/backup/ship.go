@@ -34,7 +34,8 @@ const heartbeat = time.Hour
 
 // shipping is the state of the continuous backups on the node that ships them.
 type shipping struct {
-	wg sync.WaitGroup // shipments and merges
+	wg    sync.WaitGroup // shipments and merges
+	begun atomic.Bool    // this node leads, and has taken up the series that it must ship
 
 	mu     sync.Mutex
 	closed bool
@@ -191,7 +192,9 @@ func (b *Backups) toShip() (list []*record, err error) {
 
 // tick begins a shipment for each series that is not at one, and returns the errors of the last.
 func (b *Backups) tick(ctx context.Context) error {
+	leads := replica.Leads(b.Log, ident.SystemShard)
 	list, err := b.toShip()
+	defer b.ship.begun.Store(leads && err == nil)
 	for _, r := range list {
 		s := b.ship.get(ctx, r.ID)
 		err = errors.Join(err, b.ship.status(r.ID).err)

@@ -241,3 +241,26 @@ func TestShip_reachesAWriteDuringAShipment(t *testing.T) {
 		s.expect(root, "SELECT reaches >= '"+written+"' FROM system.backups", "true")
 	}
 }
+
+// A crash between recording a shipment and storing it leaves a record without its pack.
+func TestShip_reachesNoFurtherThanItsPacksAfterACrash(t *testing.T) {
+	t.Parallel()
+	place, dir := t.TempDir(), t.TempDir()
+	s := openDir(t, dir)
+	s.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+place+"')")
+	s.run(root, "CREATE NAMESPACE n")
+	s.run(root, "CREATE TABLE n.t (id INT PRIMARY KEY)")
+	s.job("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
+	const reaches = "SELECT CAST(reaches AS CHAR) FROM system.backups"
+	stored := s.run(root, reaches).Rows[0][0].Str()
+	s.insert(1)
+	s.stop() // which ships
+	shipments := packs(t, place, "-")
+	if len(shipments) != 1 {
+		t.Fatalf("got the shipments %v, want one", shipments)
+	}
+	if err := os.Remove(shipments[0]); err != nil {
+		t.Fatal(err)
+	}
+	openDir(t, dir).expect(root, reaches, stored)
+}
