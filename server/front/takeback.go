@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/textproto"
 	"slices"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) takeBack(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	read := bytes.NewBuffer(slices.Concat(s.line, []byte("Host: "+r.Host+"\r\n")))
-	if r.Header.Write(read) != nil {
+	if hasPaddedValue(r.Header) || r.Header.Write(read) != nil {
 		return false
 	}
 	read.WriteString("\r\n")
@@ -65,4 +66,14 @@ func (s *Server) takeBack(w http.ResponseWriter, r *http.Request) bool {
 	}
 	s.run(c, c.serveRequests)
 	return true
+}
+
+// hasPaddedValue reports whether Header.Write would trim a value, as after a blank folded line.
+func hasPaddedValue(h http.Header) bool {
+	for _, values := range h {
+		if slices.ContainsFunc(values, func(v string) bool { return v != textproto.TrimString(v) }) {
+			return true
+		}
+	}
+	return false
 }
