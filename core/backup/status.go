@@ -66,8 +66,8 @@ func (b *Backups) lastStored(r *record) packRef {
 }
 
 // reaches returns the latest moment that a backup can restore. Only the node that ships knows
-// whether the newest shipment has arrived; the others assume it unless a failure is recorded. A node
-// that is about to ship doesn't, since a crash may have interrupted that shipment.
+// whether the newest shipment has arrived; the others assume it unless a failure is recorded. A
+// node that is about to ship doesn't, since a crash may have interrupted that shipment.
 func (b *Backups) reaches(r *record) time.Time {
 	at := b.lastStored(r).At
 	if !b.ship.begun.Load() && replica.Leads(b.Log, ident.SystemShard) {
