@@ -241,18 +241,28 @@ func nextFrame(r io.Reader, body *bytes.Buffer) (kind byte, err error) {
 	return head[0], nil
 }
 
+// decodePayload is Unmarshal, whose decoders in the library panic on some truncated messages.
+func decodePayload(into raftpb.Unmarshaler, payload []byte) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fault.New(fault.MalformedRequest, "invalid Raft message: %v", p)
+		}
+	}()
+	return into.Unmarshal(payload)
+}
+
 // take gives a payload to the library, which keeps nothing of it.
 func (t *transport) take(kind byte, payload []byte) error {
 	switch kind {
 	case wireMessages:
 		var batch raftpb.MessageBatch
-		if err := batch.Unmarshal(payload); err != nil {
+		if err := decodePayload(&batch, payload); err != nil {
 			return err
 		}
 		t.messages(batch)
 	case wireChunk:
 		var chunk raftpb.Chunk
-		if err := chunk.Unmarshal(payload); err != nil {
+		if err := decodePayload(&chunk, payload); err != nil {
 			return err
 		}
 		if !t.chunks(chunk) {
