@@ -236,7 +236,7 @@ func (w *textWriter) execute(ctx context.Context, sql string, params []value.Val
 	ctx, cancel := w.run.withTimeout(ctx)
 	defer cancel()
 	w.statements++
-	return w.stream.Run(w.stream.withLease(ctx), id, exec.Request{SQL: sql, Params: params,
+	return w.stream.Run(ctx, id, exec.Request{SQL: sql, Params: params,
 		Namespace: w.run.namespace(), Depth: w.run.Event.Depth + 1,
 		RequestID: fmt.Sprintf("%s/%d", w.attempt, w.statements)}, sink)
 }
@@ -258,6 +258,7 @@ func (w *textWriter) checkErased() error {
 // update runs one of the UPDATE statements, and returns errRowGone if it matches no row.
 func (w *textWriter) update(ctx context.Context, sql, text string) error {
 	var affected int64
+	ctx = w.stream.withLease(ctx)
 	err := w.execute(ctx, sql, append(w.params, value.NewText(text)), func(res *exec.Result) error {
 		affected = res.Affected
 		return nil

@@ -7,7 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 )
 
 // detourFinder is a Wire that knows which nodes reach the leaders that this one can't.
@@ -20,8 +19,7 @@ type detourFinder interface {
 func (r *Router) runAroundBrokenLink(
 	ctx context.Context, id session.Identity, req *exec.Request, sink exec.Sink,
 ) error {
-	startsHere := len(req.Attached) > 0 || req.Bind || req.OneStatement || req.SkipForeignKeys ||
-		readset.LeaseOf(ctx) != nil
+	startsHere := len(req.Attached) > 0 || req.Bind || req.OneStatement || req.SkipForeignKeys
 	finder, ok := r.opts.Wire.(detourFinder)
 	if !ok || id.Acting() == "" && id.Group == "" || startsHere {
 		return r.opts.Here.Run(ctx, id, *req, sink)

@@ -202,7 +202,7 @@ func (r *Router) Run(
 		return err
 	}
 	switch lease := readset.LeaseOf(ctx); {
-	case lease != nil && lease.Shard == e.Shard: // the other node would not check the lease
+	case lease != nil && lease.Shard == e.Shard: // this node no longer leads that shard
 		return r.unanswered(readset.ErrLeaseLost)
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
 		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and a statement in a transaction "+
@@ -347,6 +347,9 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 // tryAll tries the nodes that may run the request, one after another. Without an answer it
 // returns why the last one gave none, nil where it only said that it can't.
 func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool, last error) {
+	if readset.LeaseOf(ctx) != nil { // no other node would check it
+		return false, nil
+	}
 	if t.req.Shard = 0; !e.Leader && e.Node == 0 {
 		t.req.Shard = e.Shard
 	}

@@ -443,12 +443,18 @@ func TestRouter_CountsWhatNoNodeHasRun(t *testing.T) {
 func TestRouter_KeepsAStatementWithItsLease(t *testing.T) {
 	t.Parallel()
 	for shard, want := range map[ident.ShardID]error{4: readset.ErrLeaseLost, 5: nil} {
-		s := new(street)
-		r := s.router(away, func(session.Identity, exec.Request, exec.Sink) error { return nil }, nil)
+		s, attempts := new(street), 0
+		awayAtFirst := func(id session.Identity, req exec.Request, sink exec.Sink) error {
+			if attempts++; attempts < 3 {
+				return away(id, req, sink)
+			}
+			return nil
+		}
+		r := s.router(awayAtFirst, func(session.Identity, exec.Request, exec.Sink) error { return nil }, nil)
 		ctx := readset.WithLease(t.Context(), &readset.Lease{Target: readset.Target{Shard: shard}})
 		err := r.Run(ctx, session.Identity{}, exec.Request{SQL: "a"}, nil)
-		if !errors.Is(err, want) || (s.calls == 0) != (want != nil) {
-			t.Errorf("with a lease of shard %d: got %v after %d calls, want %v", shard, err, s.calls, want)
+		if !errors.Is(err, want) || s.calls > 0 {
+			t.Errorf("with a lease of shard %d: got %v after %d calls, want %v after none", shard, err, s.calls, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ var ErrLeaseLost = fault.New(fault.NotLeader,
 type leaseKey struct{}
 
 // WithLease returns a context whose statements commit only while the lease is held. It applies to
-// single statements, unless another node must run them for the sake of another shard.
+// single statements. They are never forwarded, and use the shards of other nodes from this one.
 func WithLease(ctx context.Context, l *Lease) context.Context {
 	return context.WithValue(ctx, leaseKey{}, l)
 }

@@ -42,11 +42,16 @@ func leaderOf(t *testing.T, c *outage.Cluster, shard int) int {
 	return leader
 }
 
+// startNodes is startCluster with a size that doesn't depend on the flag -nodes.
+func startNodes(t *testing.T, size int, settings ...string) (_ *outage.Cluster, settle func()) {
+	defer func(flagged int) { *nodes = flagged }(*nodes)
+	*nodes = size
+	return startCluster(t, settings...)
+}
+
 // startThreeNodes starts a cluster in which one node leads the system shard, and one all others.
 func startThreeNodes(t *testing.T, systemLeader, otherLeader int, settings ...string) *outage.Cluster {
-	defer func(size int) { *nodes = size }(*nodes)
-	*nodes = 3
-	c, settle := startCluster(t, settings...)
+	c, settle := startNodes(t, 3, settings...)
 	for shard, leader := range []int{systemLeader, otherLeader, otherLeader, otherLeader, otherLeader} {
 		timeSQL(t, c.Nodes[1].Root, "CLUSTER TRANSFER LEADER OF %d TO %d", shard, leader)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -40,6 +41,7 @@ type Router interface {
 type placement struct {
 	first  int  // the index of the statement that this node was asked to begin with
 	splits bool // the statements may run on different nodes
+	leased bool // they depend on a lease, which only this node checks; see readset.WithLease
 
 	// Parsing moves some parameters into the text, so these are kept as they were sent.
 	params []value.Value
@@ -47,9 +49,10 @@ type placement struct {
 }
 
 // resume prepares a call in a cluster, and returns the range of statements to run.
-func (c *call) resume(sent *Request) (first, end int) {
+func (c *call) resume(ctx context.Context, sent *Request) (first, end int) {
 	p := c.Progress
 	c.cluster = &placement{params: sent.Params, batch: sent.Batch,
+		leased: readset.LeaseOf(ctx) != nil,
 		splits: c.m.Reader.Remote.Enabled() && (p != nil || c.isClients())}
 	if p == nil {
 		return 0, len(c.stmts)

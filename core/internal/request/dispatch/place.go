@@ -34,6 +34,9 @@ func (c *call) place(i int) (ident.ShardID, error) {
 	if err == nil {
 		return shard, nil
 	}
+	if c.cluster.leased && c.m.reachableShard(err) != 0 {
+		return 0, nil
+	}
 	if c.Session != nil {
 		if err = c.keepHere(i, err); err == nil {
 			return 0, nil
@@ -60,10 +63,10 @@ func (c *call) missingShard(i int) ident.ShardID {
 	return c.Shard
 }
 
-// isForwardable is false for a statement that needs this node's bound rows or locks.
+// isForwardable is false for a statement that needs this node's bound rows, locks or lease.
 func (c *call) isForwardable(i int) bool {
 	return c.cluster != nil && (c.cluster.splits || len(c.stmts) == 1) && !c.Bind &&
-		c.Hosted == nil && c.missingShard(i) == 0
+		!c.cluster.leased && c.Hosted == nil && c.missingShard(i) == 0
 }
 
 // place decides where statements run together: changes of the catalogue, an account or a job on the
@@ -145,12 +148,21 @@ func (c *call) keepHere(i int, elsewhere error) error {
 	case tx != nil && c.cluster.splits && c.m.hasFixedNode(st): // it may be refused in a transaction
 		return nil
 	}
-	e, _ := errors.AsType[*replica.Elsewhere](elsewhere)
-	if e != nil && needsReplica(e) && c.m.Reader.CanReach(e.Shard) &&
-		(tx == nil && c.Bind || tx != nil && !tx.BeganWith(e.Shard)) {
+	shard := c.m.reachableShard(elsewhere)
+	if shard != 0 && (tx == nil && c.Bind || tx != nil && !tx.BeganWith(shard)) {
 		return nil
 	}
 	return state.ExplainMove(tx, elsewhere, false)
+}
+
+// reachableShard returns the shard that an error of place asks for, if this node can use another
+// node's replica of it. Otherwise it returns 0.
+func (m *Manager) reachableShard(err error) ident.ShardID {
+	e, ok := errors.AsType[*replica.Elsewhere](err)
+	if !ok || !needsReplica(e) || !m.Reader.CanReach(e.Shard) {
+		return 0
+	}
+	return e.Shard
 }
 
 // needsReplica reports whether any node that has e's shard will do.

@@ -70,7 +70,7 @@ func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sin
 		return sink(&Result{Kind: dialect.MySQLControl})
 	}
 	if s.mysql == nil && !m.Reader.Alone() {
-		next, end = c.resume(&req)
+		next, end = c.resume(ctx, &req)
 		defer c.report()
 	}
 	for next < end {
