@@ -41,6 +41,8 @@ type record struct {
 	Tip       packRef `json:"tip,omitzero"`
 	Stored    packRef `json:"stored,omitzero"`
 	ShipError string  `json:"ship_error,omitempty"` // why the last shipment failed
+	// Arrived is the time of the newest pack that is known to be stored. Releases before 0.5 omit it.
+	Arrived time.Time `json:"arrived,omitzero"`
 	// Unsaved is when SaveDropped last gave up on this backup.
 	Unsaved  time.Time `json:"unsaved,omitzero"`
 	Dropping bool      `json:"dropping,omitempty"` // DROP BACKUP has begun to delete it

@@ -150,8 +150,7 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 }
 
 // shipUpTo makes the continuous backups of a place cover a past moment. One that has had nothing to
-// ship ends before it. Without a moment it waits for the running shipment, which other nodes
-// already show as reached.
+// ship ends before it. Without a moment it waits for the running shipment.
 func (b *Backups) shipUpTo(ctx context.Context, at *place, until time.Time) error {
 	list, err := b.toShip()
 	if err != nil || until.After(b.Clock.Now().Time()) {

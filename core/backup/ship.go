@@ -34,8 +34,7 @@ const heartbeat = time.Hour
 
 // shipping is the state of the continuous backups on the node that ships them.
 type shipping struct {
-	wg    sync.WaitGroup // shipments and merges
-	begun atomic.Bool    // this node leads, and has taken up the series that it must ship
+	wg sync.WaitGroup // shipments and merges
 
 	mu     sync.Mutex
 	closed bool
@@ -192,9 +191,7 @@ func (b *Backups) toShip() (list []*record, err error) {
 
 // tick begins a shipment for each series that is not at one, and returns the errors of the last.
 func (b *Backups) tick(ctx context.Context) error {
-	leads := replica.Leads(b.Log, ident.SystemShard)
 	list, err := b.toShip()
-	defer b.ship.begun.Store(leads && err == nil)
 	for _, r := range list {
 		s := b.ship.get(ctx, r.ID)
 		err = errors.Join(err, b.ship.status(r.ID).err)
@@ -287,11 +284,27 @@ func (b *Backups) shipTo(ctx context.Context, s *series, force bool) {
 	if (text == "") != (r.ShipError == "") && ctx.Err() == nil {
 		err = errors.Join(err, b.change(ctx, s.id, func(r *record) { r.ShipError = text }))
 	}
+	if err == nil && ctx.Err() == nil {
+		err = b.recordArrival(ctx, r)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state.err = err; err == nil {
 		s.state.complete = began
 	}
+}
+
+// recordArrival tells other nodes, and this one after a restart, how far a series reaches. On a
+// full disk they learn it later.
+func (b *Backups) recordArrival(ctx context.Context, r *record) error {
+	if !b.ship.status(r.ID).stored.At.After(r.Arrived) {
+		return nil
+	}
+	err := b.change(ctx, r.ID, func(r *record) { r.Arrived = b.lastArrival(r) })
+	if fault.Is(err, fault.StorageFull) {
+		return nil
+	}
+	return err
 }
 
 func (b *Backups) advance(ctx context.Context, s *series, r *record, force bool) error {
@@ -444,6 +457,7 @@ func (b *Backups) shipPack(ctx context.Context, at *place, s *series, r *record)
 		if r.Tip.ID != s.recorded {
 			return errOtherShipper
 		}
+		r.Arrived = b.lastArrival(r)
 		if r.Tip = (packRef{t.ID, t.At}); s.last != nil {
 			r.Stored, t.delta.unsaved = packRef{s.last.ID, s.last.At}, r.Unsaved
 		}

@@ -65,15 +65,16 @@ func (b *Backups) lastStored(r *record) packRef {
 	return last
 }
 
-// reaches returns the latest moment that a backup can restore. Only the node that ships knows
-// whether the newest shipment has arrived; the others assume it unless a failure is recorded. A
-// node that is about to ship doesn't, since a crash may have interrupted that shipment.
+// lastArrival returns the time of lastStored, or the later one that the shipping node has recorded.
+func (b *Backups) lastArrival(r *record) time.Time {
+	return slices.MaxFunc([]time.Time{b.lastStored(r).At, r.Arrived}, time.Time.Compare)
+}
+
+// reaches returns the latest moment that a backup can restore. A release before 0.5 records only
+// the failure of its newest shipment, so that one is assumed to have arrived otherwise.
 func (b *Backups) reaches(r *record) time.Time {
-	at := b.lastStored(r).At
-	if !b.ship.begun.Load() && replica.Leads(b.Log, ident.SystemShard) {
-		return at
-	}
-	if !b.ship.status(r.ID).here && r.ShipError == "" && r.Tip.At.After(at) {
+	at := b.lastArrival(r)
+	if r.Arrived.IsZero() && !b.ship.status(r.ID).here && r.ShipError == "" && r.Tip.At.After(at) {
 		return r.Tip.At
 	}
 	return at

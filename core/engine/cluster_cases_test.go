@@ -130,6 +130,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
 	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,
 	"BackupKeepsTotals":           testClusterBackupKeepsTotals,
+	"BackupReach":                 testClusterBackupReach,
 	"RestoresRequestsAndGuests":   testClusterRestoresRequestsAndGuests,
 	"BackupOfRemoteShards":        testClusterBackupOfRemoteShards,
 	"BackupReadsSideBySide":       testClusterBackupReadsChangesSideBySide,

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -210,6 +211,30 @@ func testClusterBackupKeepsTotals(t *testing.T) {
 	ns.must(1, root, "DROP TABLE app.t")
 	ns.complete("BACKUP NAMESPACE app TO STORAGE safe INCREMENTAL", "incremental backup")
 	ns.must(1, root, "DROP BACKUP '"+series+"'")
+}
+
+// Other nodes show each shipment, but never before the node that ships it does.
+func testClusterBackupReach(t *testing.T) {
+	ns := withPeople(t, 3, func(_ ident.NodeID, o *engine.Options) { o.Backups.ShipInterval = time.Hour })
+	ns.must(1, root, createSafe(t.TempDir()))
+	ns.complete("BACKUP NAMESPACE app TO STORAGE safe CONTINUOUS")
+	shipper := ns.leader(ident.SystemShard)
+	other := shipper%3 + 1
+	const reaches = "SELECT DATE_FORMAT(reaches, '%Y%m%d%H%i%s%f') FROM system.backups"
+	for i := range 20 {
+		ns.must(1, person(0), fmt.Sprintf("INSERT INTO app.t (id) VALUES (%d)", 100+i))
+		shipped := make(chan error, 1)
+		go func() { shipped <- ns.engine(shipper).Backups().Ship(t.Context()) }()
+		for len(shipped) == 0 {
+			if shown, known := ns.must(other, root, reaches), ns.must(shipper, root, reaches); shown > known {
+				t.Errorf("node %d shows %s, but the shipments reach %s", other, shown, known)
+			}
+		}
+		if err := <-shipped; err != nil {
+			t.Fatal(err)
+		}
+		ns.until(other, root, reaches, ns.must(shipper, root, reaches))
+	}
 }
 
 func testClusterRestoreTable(t *testing.T) {
