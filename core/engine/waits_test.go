@@ -41,7 +41,7 @@ func (ns *nodes) userOn(shard ident.ShardID, prefix string) engine.Identity {
 // prepareDelete leaves an intent on shard 1 that deletes an owner's first row of app.t.
 func (ns *nodes) prepareDelete(owner ident.UserID) (command.Tx, command.Part) {
 	ns.t.Helper()
-	tx := command.Tx{Began: clock.SeqAt(time.Now()), Salt: 1}
+	tx := command.Tx{Began: clock.SeqAt(time.Now()), Salt: rand.Uint64()}
 	out, err := ns.engine(ns.leader(1)).PrepareDelete(ns.t.Context(), tx, owner)
 	if err != nil || out.Err != nil {
 		ns.t.Fatal(err, out.Err)
