@@ -10,7 +10,7 @@ import (
 // Those that still run then are cut, and returned: they are taken up again at
 // the next start, or have failed. Jobs that wait stay as they are. Close
 // returns when all goroutines have ended; those of jobs that were cut and do
-// not end within ten seconds are an error: what they use must not be closed.
+// not end within 40 seconds are an error: what they use must not be closed.
 // Called again it returns the same.
 func (m *Manager) Close(ctx context.Context) (cut []Record, err error) {
 	m.closeOnce.Do(func() { m.cut, m.closeErr = m.close(ctx) })

@@ -620,6 +620,42 @@ func TestManager_closeDoesNotHang(t *testing.T) {
 	})
 }
 
+// withoutQuorum is a Store whose writes ignore their context and time out, once isLost is set.
+type withoutQuorum struct {
+	*memory
+	isLost atomic.Bool
+}
+
+func (s *withoutQuorum) timeOut() error {
+	<-time.After(15 * time.Second)
+	return fault.New(fault.NoQuorum, "no leader")
+}
+
+func (s *withoutQuorum) Put(ctx context.Context, r job.Record) error {
+	if s.isLost.Load() {
+		return s.timeOut()
+	}
+	return s.memory.Put(ctx, r)
+}
+
+func TestManager_closeOutlastsWritesWithoutAQuorum(t *testing.T) {
+	for _, grace := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &withoutQuorum{memory: newMemory()}
+			m := open(t, s, job.Options{ProgressInterval: time.Hour}, job.Kind{Name: "flush",
+				Run: func(context.Context, *job.Work) error { return s.timeOut() }})
+			start(t, m, flush(1))
+			synctest.Wait()
+			s.isLost.Store(true)
+			ctx, cancel := context.WithTimeout(t.Context(), grace)
+			defer cancel()
+			if _, err := m.Close(ctx); err != nil {
+				t.Errorf("with a grace of %v: %v", grace, err)
+			}
+		})
+	}
+}
+
 func TestManager_forgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemory()

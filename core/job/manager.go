@@ -145,8 +145,9 @@ func Open(ctx context.Context, store Store, kinds []Kind, opts Options) (*Manage
 	return m, nil
 }
 
-// stopTimeout bounds the wait for jobs that were cut.
-const stopTimeout = 10 * time.Second
+// stopTimeout bounds the wait for jobs that were cut. When a whole cluster stops, a job's last
+// write and then that of its record each wait for cluster.quorum_timeout, so it covers both.
+const stopTimeout = 40 * time.Second
 
 // event logs what the supervisor tells: an actor that panicked, or does not end.
 func (m *Manager) event(e suture.Event) {
