@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -23,6 +24,8 @@ func addSeeds(f *testing.F) {
 		"CREATE TABLE t (key TEXT DEFAULT ('x'), PRIMARY KEY (key)) COMMENT 'c' WITH (TYPE = shared)",
 		"CREATE TABLE t (a DECIMAL(5,2) DEFAULT -1 PRIMARY KEY", "CREATE", "ALTER USER a SET",
 		"ALTER USER a ACCOUNT LOCK", "ALTER USER a DROP TOTP",
+		"CREATE TABLE A(A TEXT)WITH", "CREATE TABLE a LIKE b", "CREATE TABLE a AS SELECT 1 AS x",
+		"CREATE SHARED TABLE a (b TEXT, PRIMARY KEY (x)) COMMENT 'c' IGNORE SELECT 1 AS x",
 	} {
 		f.Add(text)
 	}
@@ -129,10 +132,30 @@ func checkStatement(t *testing.T, text string, st dialect.Statement) {
 		t.Fatalf("%q alone is %v, %v", st.Text, again, err)
 	}
 	if n, ok := st.Node.(*ast.CreateTable); ok {
-		shown := ddl.ShowCreate(n.Table())
-		back, err := dialect.Parse(shown, dialect.Limits{})
-		if err != nil || ddl.ShowCreate(back[0].Node.(*ast.CreateTable).Table()) != shown {
-			t.Fatalf("%s does not parse back: %v", shown, err)
+		checkDefinition(t, st, n)
+	}
+}
+
+// checkDefinition checks that a table's definition survives SHOW CREATE TABLE. One with a query is
+// completed first, as the server does it.
+func checkDefinition(t *testing.T, st dialect.Statement, n *ast.CreateTable) {
+	if n.Like != nil {
+		if len(n.Columns) > 0 || n.Query != nil {
+			t.Fatalf("%q has a definition besides the one that it copies", st.Text)
 		}
+		return
+	}
+	if n.Query != nil {
+		var err error
+		n, err = st.WithQueryColumns([]ddl.Column{{Name: "x", Type: ddl.Type{Kind: value.Int32}}})
+		if err != nil {
+			checkFault(t, st.Text, err)
+			return
+		}
+	}
+	shown := ddl.ShowCreate(n.Table())
+	back, err := dialect.Parse(shown, dialect.Limits{})
+	if err != nil || ddl.ShowCreate(back[0].Node.(*ast.CreateTable).Table()) != shown {
+		t.Fatalf("%s does not parse back: %v", shown, err)
 	}
 }
