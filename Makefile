@@ -127,7 +127,7 @@ mysqld: ## install MySQL 8.4 for the tests, unless KALAM_MYSQLD names its mysqld
 	@[ -n "$$KALAM_MYSQLD" ] || .ci/cached mysqld : 'rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge mysql-server=8.4'
 
 # The previous release is built from the git history. Tests skip it if the clone lacks that commit.
-FORMER ?= 95c1744f
+FORMER ?= 96d54b54
 RELEASE_03 := d955520c
 FORMER_COMMIT := $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null)
 FORMER_SERVER := $(if $(FORMER_COMMIT),$(CURDIR)/.cache/release-$(FORMER)/kalamdb-server)
