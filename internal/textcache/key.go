@@ -1,0 +1,35 @@
+package textcache
+
+import (
+	"reflect"
+	"strings"
+)
+
+// copyKey returns a key that is equal to key but shares no string with it, and the memory of its
+// strings. If that exceeds limit, the key can't be cached and is not copied in full.
+func copyKey[K comparable](key K, limit int) (own K, bytes int) {
+	visitStrings(reflect.ValueOf(&key).Elem(), func(s *string) {
+		if bytes += allocated(len(*s)); bytes <= limit {
+			*s = strings.Clone(*s)
+		}
+	})
+	return key, bytes
+}
+
+// visitStrings calls visit for each string that is stored in v itself, which must be addressable.
+func visitStrings(v reflect.Value, visit func(*string)) {
+	switch v.Kind() {
+	case reflect.String:
+		visit((*string)(v.Addr().UnsafePointer())) // SetString refuses unexported fields
+	case reflect.Struct:
+		for i := range v.NumField() {
+			visitStrings(v.Field(i), visit)
+		}
+	case reflect.Array:
+		if hasReferences(v.Type()) {
+			for i := range v.Len() {
+				visitStrings(v.Index(i), visit)
+			}
+		}
+	}
+}
