@@ -2,7 +2,6 @@ package flows_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,16 +11,12 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/backend"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
-	"github.com/kalamdb/kalamdb-go/store"
 )
 
 func approvalFlow(tools string) string {
@@ -415,46 +410,6 @@ func TestApproval_crashAnywhere_system(t *testing.T) {
 		a.answers(alice, at, notedBy("alice"))
 		a.expect(alice, "SELECT COUNT(*) FROM shop.notes", fmt.Sprint(at))
 	}
-}
-
-func TestApproval_needsClusterUpgrade(t *testing.T) {
-	t.Parallel()
-	a := openApprovals(t, nil)
-	a.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
-	a.completes("BACKUP NAMESPACE shop TO STORAGE safe")
-	a.run(root, "DROP NAMESPACE shop CASCADE")
-	a.restartBeforeUpgrade()
-	for _, sql := range []string{approvalFlow("note WITH APPROVAL"), approvalFlow("note"), approveSQL("1-1-1.A"),
-		answerFlow(theQuestion + " TOOLS (FLOW f)" + intoAnswer), answerFlow(theQuestion + " SCHEMA '{}'" + intoAnswer),
-		"CREATE FLOW shop.f ON RUN DO (SELECT 1) WITH (keep_texts = false)", "ALTER FLOW shop.f SET (keep_texts = false)",
-		"CREATE FLOW shop.f ON RUN () DO (SELECT 1)"} {
-		a.refuses(root, sql, fault.Unsupported)
-	}
-	const restore = "RESTORE NAMESPACE shop FROM STORAGE safe"
-	if end := a.text(root, "WAIT FOR JOB '"+a.run(root, restore).Rows[0][0].Text()+"'"); !strings.Contains(end, "WITH APPROVAL") {
-		t.Errorf("the restore ended with %s", end)
-	}
-	a.run(root, "CLUSTER UPGRADE")
-	a.completes(restore)
-}
-
-// restartBeforeUpgrade makes the database one that release 0.4 could still open.
-func (s *shop) restartBeforeUpgrade() {
-	s.t.Helper()
-	if err := s.Close(); err != nil {
-		s.t.Fatal(err)
-	}
-	db, err := backend.Open(s.dir, backend.Options{Engine: backend.Pebble})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	part, _ := db.Partition(keyspace.Shard(ident.SystemShard))
-	var b store.Batch
-	b.Put(part, []byte("v"), []byte{byte(command.Release04)})
-	if err := errors.Join(db.Commit(&b, true), db.Close()); err != nil {
-		s.t.Fatal(err)
-	}
-	s.open()
 }
 
 func TestApproval_waitingWritesNothing(t *testing.T) {

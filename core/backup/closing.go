@@ -7,8 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 )
 
 // Until a full backup is taken, an increment could still save every moment since the previous
@@ -47,15 +45,10 @@ func (b *Backups) closeChain(ctx context.Context, at *place, r *record, all []*e
 		nil
 }
 
-// predatesUpgrade reports whether the chain that ends with last began before CLUSTER UPGRADE. Such
-// a chain never gets history or pending changes, so it is closed, and a full backup follows.
-func (b *Backups) predatesUpgrade(last *About) (bool, error) {
-	if last.FlowPositions || last.Owner != "" {
-		return false, nil
-	}
-	barrier, err := apply.StoredBarrier(b.DB)
-	return upgrade.Release(barrier) >= upgrade.Release05, err
-}
+// hasOldFormat reports whether the chain that ends with this pack began in the format of release
+// 0.4 or earlier. Such a chain never gets history or pending changes, so it is closed, and a full
+// backup follows.
+func (a *About) hasOldFormat() bool { return !a.FlowPositions && a.Owner == "" }
 
 // NeededHistory returns the seq from which the next full or incremental backups need the history,
 // or clock.MaxSeq. It ignores those whose base is older than since.

@@ -1,16 +1,13 @@
 package backup_test
 
 import (
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/backup"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
 const fullBackup = "BACKUP DATABASE TO STORAGE safe"
@@ -63,39 +60,6 @@ func TestBackup_historyWaitsForTheNextOne(t *testing.T) {
 		}
 		if _, message := s.job(fullBackup); strings.Contains(message, "were added") != saved {
 			t.Errorf("after %d hours: %s", hours, message)
-		}
-	}
-}
-
-func TestBackup_startsOverAfterUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, kind := range []string{" INCREMENTAL", " CONTINUOUS"} {
-		safe, dir := t.TempDir(), t.TempDir()
-		f := enginetest.New(t, dir, engine.Options{})
-		f.Close()
-		if err := enginetest.SetBarrier(dir, command.Release04); err != nil {
-			t.Fatal(err)
-		}
-		f.Open()
-		s := &server{f.DB, t}
-		s.script(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+safe+"');"+countingTable)
-		s.job(fullBackup + kind)
-		s.run(root, "INSERT INTO a.t (id) VALUES (1)")
-		before := moment()
-		s.run(root, "CLUSTER UPGRADE")
-		for range 2 {
-			s.run(root, "INSERT INTO a.t (s) VALUES ('x')")
-			if s.ship(); kind == " INCREMENTAL" {
-				s.job(fullBackup + kind)
-			}
-		}
-		if full, _ := filepath.Glob(safe + "/backups/" + strings.Repeat("?", 26) + ".backup"); len(full) != 2 {
-			t.Errorf("%s: the full backups are %v; want two", kind, full)
-		}
-		for until, want := range map[string]string{"": "1, 2, 3", " UNTIL '" + before + "'": "1"} {
-			other := start(t, safe, engine.Options{})
-			other.job(restoreEverything + until)
-			other.expect(root, "SELECT id FROM a.t", want)
 		}
 	}
 }

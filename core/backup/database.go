@@ -97,9 +97,7 @@ func (r *restoring) whole(ctx context.Context) error {
 
 // fillTables restores the rows, history and files of tables, and the documents of the scope.
 func (r *restoring) fillTables(ctx context.Context, f *filling) error {
-	if err := r.keepHistory(f); err != nil {
-		return err
-	}
+	r.keepHistory(f)
 	if err := r.fillWithoutErased(ctx, f); err != nil {
 		return err
 	}

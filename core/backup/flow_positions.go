@@ -11,8 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -124,13 +122,11 @@ func (p *positions) rewound(f *follower, s ident.ShardID, at clock.Seq) clock.Se
 }
 
 // surveyPositions sets t.followers, t.FlowPositions and the fields that depend on it.
-func (t *taking) surveyPositions(base *About) error {
-	barrier, err := apply.StoredBarrier(t.DB)
-	if err != nil || !t.FlowRuns {
-		return err
+func (t *taking) surveyPositions(base *About) (err error) {
+	if !t.FlowRuns {
+		return nil
 	}
-	t.FlowPositions = upgrade.Release(barrier) >= upgrade.Release05 &&
-		(base == nil || base.FlowPositions)
+	t.FlowPositions = base == nil || base.FlowPositions
 	if t.followers, err = t.findFollowers(); err != nil || !t.FlowPositions {
 		return err
 	}

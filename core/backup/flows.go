@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,12 +13,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
-	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -56,9 +53,6 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 	if len(f.flows) > 0 {
 		byOldID := make(map[int]jsonObject)
 		for _, flow := range f.flows {
-			if err := f.checkRelease(ctx, flow); err != nil {
-				return err
-			}
 			byOldID[flow.number("id")] = flow
 		}
 		if err := f.prepareFlows(ctx); err != nil {
@@ -78,25 +72,6 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 	}
 	f.added[catalog.KeptFlows], f.added[catalog.KeptTopics] = len(f.flows), len(f.topics)
 	return f.writePositions(ctx)
-}
-
-// checkRelease refuses a flow of which a version needs CLUSTER UPGRADE first.
-func (f *flowSet) checkRelease(ctx context.Context, flow jsonObject) error {
-	if flow["drop_texts"] != nil {
-		return upgrade.Release05.Require(ctx, f.Tables, "keep_texts")
-	}
-	for _, version := range append(flow.objects("past"), flow) {
-		var source ast.FlowSource
-		var steps []ast.FlowStep
-		err := cmp.Or(version.field("Signature", &source.Signature), version.field("steps", &steps))
-		if err == nil {
-			err = upgrade.CheckFlow(ctx, f.Tables, &source, steps)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // read returns the definitions that are restored, and names the others.

@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -103,14 +102,11 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	var keys []guestkeys.Key
 	err := r.eachFrame(len(r.links)-1, isKind(frameGuestKeys),
 		func(_ *backup, _ *spot, body []byte) error { return json.Unmarshal(body, &keys) })
-	upgraded, upgradeErr := upgrade.Release05.Active(ctx, r.Tables)
-	if err := errors.Join(err, upgradeErr); err != nil {
+	if err != nil {
 		return err
 	}
-	if upgraded {
-		if err := ring.MarkRestored(ctx); err != nil {
-			return err
-		}
+	if err := ring.MarkRestored(ctx); err != nil {
+		return err
 	}
 	if hasGuests, err := r.limitToBackup(keys); !hasGuests || err != nil {
 		return err
@@ -129,8 +125,6 @@ func (r *restoring) restoreGuestKeys(ctx context.Context) error {
 	case r.w.Params[paramEmpty] == "":
 		reason = "this server already had a namespace, or an account other than root and guests " +
 			"(or restore again, into an empty data directory)"
-	case !upgraded:
-		reason = "CLUSTER UPGRADE has not run"
 	default:
 		r.notef("guests can refresh their tokens")
 		at, _ := idTime(r.w.Params[paramID])

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/redact"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/records/restored"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -35,14 +34,12 @@ type history struct {
 
 // keepHistory prepares an empty filling for restoreHistory, if the backup has a history. A copy
 // under another name gets none.
-func (r *restoring) keepHistory(f *filling) error {
-	active, err := upgrade.Release05.Active(f.ctx, r.Tables)
-	if active && r.As == "" && r.links[0].version >= packVersion05 {
+func (r *restoring) keepHistory(f *filling) {
+	if r.As == "" && r.links[0].version >= packVersion05 {
 		f.history = &history{&placer{filling: f, ctx: f.ctx, open: make(map[shardOf]*batch)}, r,
 			make(map[ident.TableID]restored.History), make(map[sumKey]clock.Seq),
 			make(map[sumKey]clock.Seq), make(map[ident.UserID]bool)}
 	}
-	return err
 }
 
 // restoreHistory restores deleted rows, and the history and labels of tables with HISTORY.

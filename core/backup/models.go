@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -38,11 +37,6 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 				}
 			}
 			continue
-		}
-		if d.NeedsRelease05() {
-			if err := upgrade.Release05.Require(ctx, r.Tables, "the backup's model "+d.Name); err != nil {
-				return err
-			}
 		}
 		if r.gone.at(rec.Seq)(d.By) {
 			d.By = ""

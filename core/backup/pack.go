@@ -33,10 +33,9 @@ const (
 )
 
 // The versions that are written have the same layout. Packs of rows have a higher one, because
-// release 0.3 would restore them incorrectly, and so would 0.4 after CLUSTER UPGRADE.
+// releases before 0.5 would restore them incorrectly. Release 0.4 wrote version 3.
 const (
 	packVersion   = 2
-	packVersion04 = 3
 	packVersion05 = 4
 )
 

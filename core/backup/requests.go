@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -140,10 +139,6 @@ func (g gone) inRequest() func(seq clock.Seq, key, val []byte) bool {
 func (r *restoring) restoreRequests(ctx context.Context) error {
 	if r.Scope != (Scope{}) {
 		return nil
-	}
-	if active, err := upgrade.Release05.Active(ctx, r.Tables); !active || err != nil {
-		r.notef("request ids are not restored before CLUSTER UPGRADE, so a retry is applied again")
-		return err
 	}
 	wanted := func(s *spot) bool {
 		return s.kind == frameChanges && s.table == 0 && string(s.key) != countersKey

@@ -104,7 +104,7 @@ func TestBackup_webhookLeavesTheNamespace(t *testing.T) {
 func TestRestore_newKindNeedsItsRelease(t *testing.T) {
 	kind := storedstate.InTable(catalog.KeptProcedures.Table().ID)[0]
 	defer func(old storedstate.Kind) { kind.Since = old.Since }(*kind)
-	kind.Since = upgrade.Release05 + 1
+	kind.Since = upgrade.Release06 + 1
 	s := start(t, t.TempDir(), engine.Options{})
 	s.run(root, "CREATE NAMESPACE n; CREATE PROCEDURE n.p() DO (SELECT 1)")
 	s.job("BACKUP NAMESPACE n TO STORAGE safe")

@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -159,9 +158,7 @@ func (b *Backups) openPaused(ctx context.Context, scope Scope) (
 	v *store.View, held bool, err error,
 ) {
 	pauses, layout := b.Wiring.FlowPauses, b.DB.Layout()
-	if active, err := upgrade.Release05.Active(ctx, b.Tables); err != nil {
-		return nil, false, err
-	} else if !active || scope.Owner != "" { // the backup has no positions
+	if scope.Owner != "" { // the backup has no positions
 		pauses = nil
 	}
 	held, err = pauses.During(ctx, layout.All(), func() (err error) {

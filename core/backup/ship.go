@@ -339,9 +339,8 @@ func (b *Backups) advance(ctx context.Context, s *series, r *record, force bool)
 	}
 	outdated := false
 	if s.last != nil {
-		if err = b.shipPack(ctx, at, s, r); err == nil {
-			outdated, err = b.predatesUpgrade(s.last)
-		}
+		err = b.shipPack(ctx, at, s, r)
+		outdated = err == nil && s.last.hasOldFormat()
 	}
 	if s.last == nil || outdated || fault.Is(err, fault.CursorTooOld) {
 		b.Storages.Logger.Warn("a continuous backup can't continue its chain, and starts again with a "+
@@ -363,8 +362,8 @@ func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64)
 	if time.Since(s.shipped) >= heartbeat || s.mergeDue(b.opts.MergeInterval, 0) {
 		return true, nil
 	}
-	if outdated, err := b.predatesUpgrade(s.last); outdated || err != nil {
-		return outdated, err
+	if s.last.hasOldFormat() {
+		return true, nil
 	}
 	// Only a look at other nodes' shards shows whether they have changed.
 	if changes == s.seen && !slices.ContainsFunc(b.allShards(), b.isRemote) {

@@ -188,14 +188,11 @@ func (b *Backups) take(ctx context.Context, at *place, r *record, all []*entry) 
 	outdated := false
 	if r.Kind == Incremental {
 		base, why, err := b.base(ctx, at, r, all)
-		if base != nil {
-			outdated, err = b.predatesUpgrade(&base.About)
-		}
 		if err != nil {
 			return nil, 0, "", err
 		}
-		if outdated {
-			why = "the last full backup is from before CLUSTER UPGRADE"
+		if outdated = base != nil && base.hasOldFormat(); outdated {
+			why = "the last full backup has the format of release 0.4 or earlier"
 		} else if base != nil {
 			t, size, err := b.write(ctx, at, about, base)
 			if !fault.Is(err, fault.CursorTooOld) {

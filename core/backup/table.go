@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -49,9 +48,6 @@ func (c *chain) backedUpTable(ns ident.NamespaceID, name ident.TableName) (*ddl.
 // prepareTableRestore checks a RESTORE TABLE. If that needs an incremental backup, it starts one
 // and returns its job, which is then ahead of the restore in the queue.
 func (b *Backups) prepareTableRestore(ctx context.Context, r *Restore) (string, error) {
-	if err := upgrade.Release05.Require(ctx, b.Tables, "RESTORE TABLE"); err != nil {
-		return "", err
-	}
 	ns := cmp.Or(r.As, r.Namespace)
 	switch _, ok := b.Catalog.Snapshot().Namespace(ns); {
 	case !ok:

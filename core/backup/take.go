@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -286,13 +285,8 @@ func (t *taking) store() (int64, error) {
 
 // writePack writes a pack with the frames that fill writes to t.w.
 func (t *taking) writePack(name string, fill func() error) (int64, error) {
-	version := byte(packVersion04)
-	if barrier, err := apply.StoredBarrier(t.DB); err != nil {
-		return 0, err
-	} else if upgrade.Release(barrier) >= upgrade.Release05 {
-		version, t.withHistory = packVersion05, t.Owner == ""
-	}
-	size, err := t.to.writePack(t.ctx, name, &t.About, version, func(w *packWriter) error {
+	t.withHistory = t.Owner == ""
+	size, err := t.to.writePack(t.ctx, name, &t.About, packVersion05, func(w *packWriter) error {
 		t.w = w
 		if err := fill(); err != nil {
 			return err

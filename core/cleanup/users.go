@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
@@ -194,11 +193,9 @@ func (e *eraser) pass(ctx context.Context) (more bool, err error) {
 	for _, k := range slices.Backward(storedstate.Tables(owned)) {
 		tables = append(tables, k.Table())
 	}
-	begin := &command.Command{Shard: e.part.Shard}
-	if upgrade.Release(e.Machine.CommandVersion()) >= upgrade.Release05 {
-		// The shard refuses the owner's writes that were planned before this mark.
-		begin.Writes = []command.Write{{Op: command.MarkRead, User: e.user}}
-	}
+	// The shard refuses the owner's writes that were planned before this mark.
+	begin := &command.Command{Shard: e.part.Shard,
+		Writes: []command.Write{{Op: command.MarkRead, User: e.user}}}
 	out, err := e.propose(ctx, begin)
 	if err != nil {
 		return false, err

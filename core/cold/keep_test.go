@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cold"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
@@ -97,15 +96,7 @@ func TestFlush_KeepsNothingByDefaultInOldDatabases(t *testing.T) {
 	b := open(t, t.TempDir(), engine.Options{})
 	b.Chat()
 	b.Close()
-	if err := enginetest.SetBarrier(b.Dir, command.Release04); err != nil {
-		t.Fatal(err)
-	}
 	b = open(t, b.Dir, engine.Options{Flush: flush.Policy{KeepRows: -1, MinRows: 1}})
-	b.Fails(root, fault.Unsupported, "ALTER TABLE chat.messages SET (FLUSH_POLICY = 'keep:2')")
-	b.Fails(root, fault.Unsupported, "CREATE TABLE chat.t (id INT PRIMARY KEY) WITH (FLUSH_POLICY = 'keep:2')")
-	b.Run(root, "CLUSTER UPGRADE")
-	b.Close()
-	b.Open()
 	b.Fill(alice, 0, 5)
 	b.autoFlush(5, 1, 0)
 }

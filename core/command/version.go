@@ -25,9 +25,12 @@ const (
 	unentered Version = 7 // nothing of journals
 	unplaced  Version = 8 // no places, forgets no keys
 
-	// release05 is the barrier from which every node runs release 0.5 or later. A command that
-	// 0.4 can't apply needs a line in Command.Version that returns it.
+	// release05 is the barrier from which every node runs release 0.5 or later. It adds packed
+	// full-text indexes, conditions on large reads, and the marks of removed owners.
 	release05 Version = 12
+	// release06 is the barrier from which every node runs release 0.6 or later. A command that
+	// 0.5 can't apply needs a line in Command.Version that returns it.
+	release06 Version = 13
 
 	// Newest is the newest layout of commands in release 0.2. See MaxVersion.
 	Newest Version = 9
@@ -54,7 +57,7 @@ const (
 )
 
 // MaxVersion returns the newest format that this build reads, and the highest barrier it accepts.
-func MaxVersion() Version { return release05 }
+func MaxVersion() Version { return release06 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {

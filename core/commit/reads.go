@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -213,8 +212,7 @@ func (w *Writer) withReads(cs []*command.Command, reads *readset.Set) []*command
 		if at < 0 {
 			at, cs = len(cs), append(cs, &command.Command{Shard: r.Shard, Clock: w.Clock.Now()})
 		}
-		large := r.Keys.Entries() > readset.FewEntries &&
-			upgrade.Release(w.Machine.CommandVersion()) >= upgrade.Release05
+		large := r.Keys.Entries() > readset.FewEntries
 		cs[at].Writes = append(cs[at].Writes, command.Write{
 			Table: r.Table, Schema: r.Schema, Op: command.Unchanged, User: r.Owner, Expect: r.Since,
 			Payload: readset.Condition{AnyOwner: r.AnyOwner, Large: large, Keys: r.Keys}.Append(nil),

@@ -5,7 +5,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -20,8 +19,7 @@ type ownerSeqs map[ident.UserID]clock.Seq
 // noteOwner adds the owner of a write that was planned on v. A write that expects a stored row
 // needs no condition, because the removal deletes that row.
 func (w *Writer) noteOwner(seqs ownerSeqs, v *store.View, one *writeset.Write) error {
-	if _, noted := seqs[one.User]; noted || !one.Table.PerUser() || one.Expect != 0 ||
-		upgrade.Release(w.Machine.CommandVersion()) < upgrade.Release05 {
+	if _, noted := seqs[one.User]; noted || !one.Table.PerUser() || one.Expect != 0 {
 		return nil
 	}
 	seq, err := w.appliedSeq(v, v.Layout().Of(one.User))

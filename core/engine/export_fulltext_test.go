@@ -11,3 +11,6 @@ func (e *Engine) Settler() *fulltext.Settler { return e.settler }
 
 // PackTextIndexes marks the indexes of release 0.4 as packed, as a periodic task would.
 func (e *Engine) PackTextIndexes(ctx context.Context) error { return e.exec.PackTextIndexes(ctx) }
+
+// StopPeriodicTasks leaves all periodic work to the test.
+func (e *Engine) StopPeriodicTasks() { e.schedule.Close() }

@@ -7,9 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cold"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
@@ -54,11 +52,6 @@ func withKeepRows(settings [][]value.Value, rows int) [][]value.Value {
 func (e *Engine) defaultKeepRows(ctx context.Context) (rows int, err error) {
 	const name = "keep_rows"
 	counters := catalog.KeptByName("counters")
-	// A node that is catching up sees the tables of an old database before its upgrade.
-	barrier, err := apply.StoredBarrier(e.db)
-	if err != nil || upgrade.Release(barrier) < upgrade.Release05 {
-		return 0, err
-	}
 	v := e.db.View()
 	defer v.Release()
 	if seq, err := counters.Get(e.db, v, name, &rows); err != nil || seq != 0 {

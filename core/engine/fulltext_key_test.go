@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -53,13 +52,11 @@ func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	t.Parallel()
 	var o engine.Options
 	o.MemoryLimits.User = 32 << 20
-	dir := t.TempDir()
-	b := &searchBench{bench: &bench{enginetest.New(t, dir, o)}}
-	b.beforeUpgrade(dir)
+	b := &searchBench{bench: open(t, t.TempDir(), o)}
 	b.Run(root, notesWithTextKey)
 	const drop, create = "DROP INDEX words ON chat.notes", "CREATE FULLTEXT INDEX words ON chat.notes (body)"
 	longest := strings.Repeat("k", 1024)
-	b.Redefine("chat.notes", func(t *ddl.Table) { t.Indexes[0].KeyDigests, t.Indexes[0].Tokenizer = false, 0 })
+	b.makeLoose(func(x *ddl.Index) { x.KeyDigests, x.Tokenizer = false, 0 })
 	b.Fails(alice, fault.ValueOutOfRange, insertNote, longest+"k", "first")
 
 	b.Run(alice, insertNote, longest, "first sec")
@@ -85,7 +82,8 @@ func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	check(0)
 	before := b.indexBytes("alice")
 	b.Run(root, drop+"; "+create)
-	check(4)
+	b.pack()
+	check(0)
 	if after := b.indexBytes("alice"); after > before/25 {
 		t.Errorf("the index had %d bytes, and has %d after it was created again", before, after)
 	}
@@ -162,12 +160,12 @@ func testFullTextLongKeys(t *testing.T, small bool, format string) {
 	b.wantEntries("bob", "", 0)
 }
 
-func TestFullText_newPrimaryKeyGetsDigests(t *testing.T) {
+func TestFullText_newPrimaryKeyPacksLooseIndex(t *testing.T) {
 	t.Parallel()
 	b := openSearch(t, notesWithTitle, engine.Options{}, loose)
 	b.Run(alice, "INSERT INTO chat.notes (id, title, body) VALUES (1, REPEAT('k', 100), 'cat')")
 	b.Run(root, "ALTER TABLE chat.notes DROP PRIMARY KEY, ADD PRIMARY KEY (title)")
-	b.wantEntries("alice", row.DigestPrefix, 1)
+	b.wantEntries("alice", "cat", 0)
 	b.Want(alice, "1", findNotes, "cat")
 	b.wantSound("chat.notes")
 }

@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -10,13 +9,13 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -28,18 +27,21 @@ func (b *searchBench) succeeds(err error) {
 	}
 }
 
-// beforeUpgrade makes an empty database one of release 0.4, whose indexes have loose entries.
-func (b *searchBench) beforeUpgrade(dir string) {
+// makeLoose gives the index words of the empty table chat.notes the format of release 0.4, and
+// keeps it from being converted. change can make it older still.
+func (b *searchBench) makeLoose(change func(*ddl.Index)) {
 	b.T.Helper()
-	b.Close()
-	b.succeeds(enginetest.SetBarrier(dir, upgrade.Minimum))
-	b.Open()
+	b.Redefine("chat.notes", func(t *ddl.Table) {
+		x := t.Index("words")
+		x.Packed, x.KeyDigests = false, t.Columns[t.PrimaryKey[0]].Type.Kind == value.Text
+		change(x)
+	})
+	b.DB.StopPeriodicTasks()
 }
 
 // upgrade marks the indexes as packed, but does not convert their entries.
 func (b *searchBench) upgrade() {
 	b.T.Helper()
-	b.Run(root, "CLUSTER UPGRADE")
 	b.succeeds(b.DB.PackTextIndexes(b.T.Context()))
 }
 
@@ -86,12 +88,10 @@ func TestFullText_convertsLargeOwnerInSteps(t *testing.T) {
 	b.Run(alice, "UPDATE chat.notes SET body = CONCAT(body, '0 w40') WHERE id < '0020'")
 	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
 	b.Complete("BACKUP DATABASE TO STORAGE safe")
-	b.succeeds(cmp.Or(b.DB.PackTextIndexes(t.Context()), b.DB.Settler().Convert(t.Context())))
+	b.succeeds(b.DB.Settler().Convert(t.Context()))
 	b.wantEntries("bob", textindex.Documents, 1)
 
-	b.Run(root, "CLUSTER UPGRADE")
-	b.Complete("BACKUP DATABASE TO STORAGE safe") // an upgrade ends a chain
-	b.succeeds(b.DB.PackTextIndexes(t.Context()))
+	b.upgrade()
 	b.Run(alice, "DELETE FROM chat.notes WHERE id < '0005'; UPDATE chat.notes SET body = 'w40 runs' WHERE id BETWEEN '0015' AND '0025'")
 	const search = "SELECT LEFT(id, 4), MATCH (body) AGAINST ('w1 w40 ru*' IN BOOLEAN MODE) FROM "
 	want := b.Rows(alice, search+"chat.notes")
@@ -107,17 +107,6 @@ func TestFullText_convertsLargeOwnerInSteps(t *testing.T) {
 	b.Complete("RESTORE NAMESPACE chat AS back FROM STORAGE safe")
 	b.Want(alice, want, search+"back.notes")
 	b.wantSound("back.notes")
-}
-
-func TestFullText_packedBackupNeedsUpgrade(t *testing.T) {
-	t.Parallel()
-	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
-	openSearch(t, notesWithTitle+";"+storage, engine.Options{}, packed).Complete("BACKUP DATABASE TO STORAGE safe PATH 'p'")
-	b := openSearch(t, storage, engine.Options{}, loose)
-	job := b.Run(root, "RESTORE NAMESPACE chat FROM STORAGE safe PATH 'p'").Rows[0][0].Text()
-	if got := b.finished(job); !strings.Contains(got, "CLUSTER UPGRADE") {
-		t.Errorf("the restore ended with %s", got)
-	}
 }
 
 // An edit is computed from a view, so rows change before it is applied.

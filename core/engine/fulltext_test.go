@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -26,7 +27,7 @@ type searchBench struct {
 const notesWithTitle = "CREATE NAMESPACE chat; CREATE TABLE chat.notes (id INT PRIMARY KEY, title TEXT, body TEXT, n INT DEFAULT 0, " +
 	"FULLTEXT KEY words (title, body), INDEX (n))"
 
-// The formats of an index. It has loose entries until CLUSTER UPGRADE.
+// The formats of an index. One from before release 0.5 has loose entries until it is converted.
 const loose, packed = "loose", "packed"
 
 func inEachFormat(t *testing.T, test func(t *testing.T, format string)) {
@@ -38,12 +39,12 @@ func inEachFormat(t *testing.T, test func(t *testing.T, format string)) {
 
 func openSearch(t *testing.T, schema string, o engine.Options, format string) *searchBench {
 	t.Helper()
-	dir, b := t.TempDir(), new(searchBench)
+	b := new(searchBench)
 	o.Now, b.move = enginetest.Clock(time.Now())
-	if b.bench = open(t, dir, o); format == loose {
-		b.beforeUpgrade(dir)
+	b.bench = open(t, t.TempDir(), o)
+	if b.Run(root, schema); format == loose {
+		b.makeLoose(func(*ddl.Index) {})
 	}
-	b.Run(root, schema)
 	return b
 }
 

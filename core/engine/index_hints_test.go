@@ -3,8 +3,6 @@ package engine_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -12,11 +10,6 @@ import (
 func TestEngine_indexHints(t *testing.T) {
 	t.Parallel()
 	f := enginetest.New(t, t.TempDir(), engine.Options{})
-	f.Close()
-	if err := enginetest.SetBarrier(f.Dir, command.Release04); err != nil {
-		t.Fatal(err)
-	}
-	f.Open()
 	f.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, n INT); INSERT INTO app.t VALUES (1, 1); "+
 		"CREATE VIEW app.v AS SELECT id FROM app.t USE INDEX (typo)")
 	for _, sql := range []string{"SELECT id FROM app.v", "UPDATE app.t FORCE INDEX FOR JOIN (typo) SET n = 2"} {
@@ -29,10 +22,6 @@ func TestEngine_indexHints(t *testing.T) {
 		"CREATE VIEW app.w AS SELECT id FROM app.t USE INDEX FOR ORDER BY (PRIMARY)",
 		"CREATE PROCEDURE app.p() DO (DELETE FROM app.t x USE INDEX (typo) WHERE x.id = 1)",
 	}
-	for _, sql := range newForms {
-		_ = f.Fails(root, fault.Unsupported, sql)
-	}
-	f.Run(root, "CLUSTER UPGRADE")
 	for _, sql := range newForms {
 		f.Run(root, sql)
 	}

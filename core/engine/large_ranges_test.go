@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 )
 
 const largeRoomTables = `
@@ -110,21 +109,6 @@ func TestLargeRanges_writersOfTheRoomWait(t *testing.T) {
 		a.ok("", "COMMIT")
 		finish()
 	}
-}
-
-func TestLargeRanges_beforeUpgrade(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f := enginetest.New(t, dir, engine.Options{MySQLExact: true})
-	f.Close()
-	if err := enginetest.SetBarrier(dir, upgrade.Minimum); err != nil {
-		t.Fatal(err)
-	}
-	f.Open()
-	f.Run(root, "CREATE NAMESPACE app; "+largeRoomTables)
-	a, b := connectMySQL(t, f.DB, enginetest.Alice), connectMySQL(t, f.DB, enginetest.Alice)
-	fillLargeRoom(a, 11)
-	checkOtherRoomIsFree(a, b)
 }
 
 func TestLargeRanges_repeatedSearchCountsOnce_system(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -119,10 +118,6 @@ func testClusterRequestsOfAMovedShard(t *testing.T) {
 	running.Wait()
 
 	user, discard := users[moved], func(*engine.Result) error { return nil }
-	for next := 1; next <= 3; next++ { // as a node of release 0.4 hands a request over
-		rest := engine.Request{SQL: requests[1].SQL, Progress: &sessionwire.Progress{Next: next}}
-		results[moved] = append(results[moved], ns.engine(2).Execute(t.Context(), user, rest, discard))
-	}
 	for i, err := range results[moved] {
 		if !fault.Is(err, fault.TransactionConflict) {
 			t.Errorf("request %d: %v", i, err)

@@ -99,7 +99,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 func wantNewFeatures(t *testing.T, ns *nodes, want bool) {
 	t.Helper()
 	for id := range ns.open {
-		if got, err := upgrade.Release05.Active(t.Context(), ns.engine(id).Owners().Tables); err != nil || got != want {
+		if got, err := upgrade.Release06.Active(t.Context(), ns.engine(id).Owners().Tables); err != nil || got != want {
 			t.Errorf("node %d allows new features: %t, %v", id, got, err)
 		}
 	}

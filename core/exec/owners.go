@@ -126,9 +126,6 @@ func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerS
 		return fault.New(fault.ValueOutOfRange, "a write for all owners runs as a job, and would see "+
 			"later changes; give AS OF a time before now")
 	}
-	if err := upgrade.Release05.Require(ctx, r.x.Reader.Tables, "AS OF for all owners"); err != nil {
-		return err
-	}
 	return gather.ReadAsOf(ctx, all, asOf, nil)
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
@@ -78,14 +77,6 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 	return 0, nil, nil
 }
 
-// CheckJoinedWrite is called by the query engine for an UPDATE or DELETE with a join.
-func (j joined) CheckJoinedWrite(ctx context.Context) error {
-	if j.run.owners.jobTable == nil {
-		return nil
-	}
-	return upgrade.Release05.Require(ctx, j.run.x.Reader.Tables, "a join in a write for all owners")
-}
-
 func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
 	step := j.run.req.Step
 	if step.Owner == "" { // the query engine checks the owner of each row
@@ -102,9 +93,6 @@ func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, erro
 // startJob starts the job for a statement that has been planned, and returns the job's row.
 func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, error) {
 	if err := r.x.Reader.Lead(ctx); err != nil {
-		return nil, err
-	}
-	if err := r.checkStoredSQL(ctx); err != nil {
 		return nil, err
 	}
 	var identified *command.Request

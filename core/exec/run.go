@@ -319,9 +319,6 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			if err := r.awaitOwnerJobs(ctx); err != nil {
 				return "", err
 			}
-			if err := r.checkStoredSQL(ctx); err != nil {
-				return "", err
-			}
 			message, err := s.Change(ctx, c)
 			r.told, r.warnings = c.Once, c.Warnings
 			return message, err

@@ -308,9 +308,7 @@ func (f *Files) Append(
 		}
 		before, respread := b.size, f.watchReplicas(id.Owner())
 		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts), wait: pieceTime}
-		if of.attempt, err = f.newAttempt(ctx); err != nil {
-			return came, err
-		}
+		of.attempt = f.newAttempt()
 		if err := f.take(ctx, id.Owner(), &d.objects, b, of); err != nil || b.size == before {
 			return came, err
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
@@ -61,16 +60,13 @@ func (f *Files) hasPieces(ctx context.Context, c *Content, all shardfiles.Conten
 	return !missing.Load(), err
 }
 
-// newAttempt returns a new part.Attempt, or "" if release 0.4 must be able to find the piece. A
-// single server needs none, since it runs the requests of an upload one at a time.
-func (f *Files) newAttempt(ctx context.Context) (string, error) {
+// newAttempt returns a new part.Attempt. A single server needs none, since it runs the requests of
+// an upload one at a time.
+func (f *Files) newAttempt() string {
 	if f.Tier.Peers == nil {
-		return "", nil
+		return ""
 	}
-	if active, err := upgrade.Release05.Active(ctx, f.Tables); !active || err != nil {
-		return "", err
-	}
-	return f.Gen.ULID(), nil
+	return f.Gen.ULID()
 }
 
 var errOvertaken = fault.New(fault.InUse, "another request is writing to this upload")

@@ -144,12 +144,11 @@ func (segmentStore) Name() string { return "segments with the user's cold rows" 
 func (s segmentStore) Erase(ctx context.Context, of ownerdata.Subject) (n int64, err error) {
 	shard := s.o.shard(of.User)
 	used, err := s.tables.List(ctx, []ident.ShardID{shard}, of)
-	all := fault.Is(err, fault.Unsupported) // the leader runs release 0.4
-	if err != nil && !all {
+	if err != nil {
 		return 0, err
 	}
 	for _, t := range s.o.tables() {
-		if !t.HasColdTier() || !all && !slices.Contains(used[shard], t.ID) {
+		if !t.HasColdTier() || !slices.Contains(used[shard], t.ID) {
 			continue
 		}
 		files := 0

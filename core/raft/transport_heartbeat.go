@@ -15,7 +15,7 @@ import (
 // The sender always sends them. The receiver sends its own only while it receives bytes or is busy
 // with earlier ones, so the loss of either direction is silence for the sender, which dials again.
 
-// heartbeatProtocol is the ALPN name by which both ends agree on heartbeats. Release 0.4 has none.
+// heartbeatProtocol is the ALPN name by which both ends agree on heartbeats.
 const heartbeatProtocol = "kalamdb-raft/2"
 
 func offerHeartbeats(config *tls.Config) *tls.Config {

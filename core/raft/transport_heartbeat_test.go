@@ -147,7 +147,7 @@ func TestTransport_heartbeats(t *testing.T) {
 			check(t, n.snapshot.SendChunk(raftpb.Chunk{Data: make([]byte, 4<<10)}))
 		}
 	})
-	runRelayed(t, "release 0.4 may be silent", false, func(t *testing.T, n relayedNode) {
+	runRelayed(t, "a peer without heartbeats may be silent", false, func(t *testing.T, n relayedNode) {
 		<-time.After(2 * time.Minute)
 		check(t, n.messages.SendMessageBatch(batchOf(1)))
 	})

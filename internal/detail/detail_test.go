@@ -24,17 +24,11 @@ func send(t *testing.T, e *wire.Error) error {
 
 func TestReasonOf(t *testing.T) {
 	reworded := fault.Wrap(fault.Internal, detail.WithReason(fault.New(fault.TransactionConflict, "gone"), detail.Moved), "read")
-	of04 := func(code fault.Code, message string) error { return send(t, &wire.Error{Code: code, Message: message}) }
 	for err, want := range map[error]detail.Reason{
 		nil:      "",
 		reworded: detail.Moved,
 		send(t, detail.Encode(send(t, detail.Encode(reworded)))): detail.Moved,
 		send(t, wire.ErrorOf(reworded)):                          "", // as a client gets it
-
-		of04(fault.TransactionConflict, "the rows moved to another shard, which CLUSTER SPLIT has added; run it again"): detail.Moved,
-
-		of04(fault.RateLimitExceeded, "too many model calls (limits.user.model_calls)"): detail.ModelCallLimit,
-		of04(fault.Raised, "too many model calls (limits.user.model_calls)"):            "",
 	} {
 		if got := detail.ReasonOf(err); got != want {
 			t.Errorf("%v has the reason %q, want %q", err, got, want)

@@ -17,8 +17,7 @@ import (
 // argument, such as a row's key or the text of a RAISE, may still quote an id. Package phrase
 // searches those, and the whole of a message that has no marks.
 //
-// A list of ids beside the message would be simpler, but it would be another copy to erase, and
-// release 0.4 would leave it behind after a rollback.
+// A list of ids beside the message would be simpler, but it would be another copy to erase.
 
 // Marks divides a message into runs of bytes, each with a kind and a length. The marks of
 // "user bob is gone" are "w5u3w8". Marks that don't add up to the message's length are ignored.

@@ -31,16 +31,6 @@ const (
 	ModelFile          Reason = "model_file"
 )
 
-// messagesOf04 identifies the errors of release 0.4, which sends no details and drops those of the
-// errors that it passes on.
-var messagesOf04 = map[fault.Code]struct {
-	text   string
-	reason Reason
-}{
-	fault.TransactionConflict: {"the rows moved to another shard, which CLUSTER SPLIT", Moved},
-	fault.RateLimitExceeded:   {"limits.user.model_calls", ModelCallLimit},
-}
-
 // carrier holds details as the cause of a fault.Error. It adds nothing to the error's text.
 type carrier struct {
 	reason  Reason
@@ -58,13 +48,8 @@ func WithReason(e *fault.Error, reason Reason) *fault.Error {
 
 // ReasonOf returns the reason of an error, or "".
 func ReasonOf(err error) Reason {
-	if c, _ := errors.AsType[carrier](err); c.reason != "" {
-		return c.reason
-	}
-	if old, ok := messagesOf04[fault.CodeOf(err)]; ok && strings.Contains(err.Error(), old.text) {
-		return old.reason
-	}
-	return ""
+	c, _ := errors.AsType[carrier](err)
+	return c.reason
 }
 
 // Encode is wire.ErrorOf for another node: it includes the details.

@@ -109,7 +109,6 @@ var errorTextSearch = regexp.MustCompile(
 
 // errorTextReaders are the folders that may search such messages, each with the errors' source.
 var errorTextReaders = map[string]string{
-	"internal/detail":            "release 0.4",
 	"internal/outbound/modelapi": "the providers of models",
 	"internal/records/wal":       "Pebble",
 	"sql/internal/syntax":        "Vitess",

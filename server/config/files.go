@@ -74,8 +74,7 @@ var filesSettings = []Setting{
 		field: func(c *Config) any { return &c.UserLimits.ModelCalls }},
 	{Section: "limits.user", Key: "model_tokens", Default: "0",
 		Doc: "Maximum number of tokens of all models that one user can cause in a day, in UTC. All " +
-			"visitors count as one user. 0 means no limit. After an upgrade from 0.4, run CLUSTER " +
-			"UPGRADE first, or users' calls fail.",
+			"visitors count as one user. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.ModelTokens }},
 	{Section: "limits.user", Key: "jobs", Default: "0",
 		Doc: "Maximum number of unfinished jobs, such as exports, of a user with the role user. 0 " +

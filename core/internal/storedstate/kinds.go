@@ -1,7 +1,6 @@
 package storedstate
 
 import (
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -71,7 +70,7 @@ var kinds = []*Kind{
 		Adapted, NotExported, EraseLabels, DropWithOwner, Moves, NoSecrets},
 	{catalog.KeptModelBudgets, anyName, UserOrGroup, Since04, DatabaseBackup,
 		CopiedWithDatabase, NotExported, EraseRows, DropWithOwner, Moves, NoSecrets},
-	{catalog.KeptModelUsage, anyName, UserOrGroup, upgrade.Release05, DatabaseBackup,
+	{catalog.KeptModelUsage, anyName, UserOrGroup, Since05, DatabaseBackup,
 		CopiedWithDatabase, ExportedAlways, EraseRows, DropWithOwner, Moves, NoSecrets},
 	{catalog.KeptBlocks, anyName, User, Since03, DatabaseBackup,
 		CopiedWithDatabase, ExportedWithGroups, EraseIfNamed, DropWithOwner, Moves, NoSecrets},
@@ -152,9 +151,9 @@ var kinds = []*Kind{
 	// The server's own state.
 	{counters, named(`next_table_id`), Server, Since01, NoBackup,
 		rebuilt, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
-	{counters, named(`keep_rows`), Server, upgrade.Release05, NoBackup,
+	{counters, named(`keep_rows`), Server, Since05, NoBackup,
 		ofThisServer, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
-	{counters, named(`guest_keys`), Server, upgrade.Release05, NoBackup,
+	{counters, named(`guest_keys`), Server, Since05, NoBackup,
 		fromPackKeys, NotExported, NoUserData, NotDropped, Stays, "sealed"},
 	{counters, named(`signups`), Server, Since03, NoBackup,
 		onlyOrders, NotExported, NoUserData, NotDropped, Stays, NoSecrets},

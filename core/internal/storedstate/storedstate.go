@@ -59,6 +59,7 @@ const (
 	Since02 = upgrade.Release(command.Forgets)
 	Since03 = upgrade.Release(command.Release03)
 	Since04 = upgrade.Release(command.Release04)
+	Since05 = Since04 + 1
 )
 
 // Backup is the narrowest backup that has a kind. The wider ones have it too.

@@ -5,9 +5,9 @@
 // command.Version) to Minimum before it serves anything, so the features of earlier releases need
 // no gate. A feature of this release needs one line, on a single server and in a cluster alike:
 //
-//	err := upgrade.Release05.Require(ctx, tables, "tokenizer = 3")
+//	err := upgrade.Release06.Require(ctx, tables, "tokenizer = 3")
 //
-// The next release moves Minimum up, deletes Release05 with its uses, and adds its own constant.
+// The next release moves Minimum up, deletes Release06 with its uses, and adds its own constant.
 // See docs/adr/0104-one-release-gate.md.
 package upgrade
 
@@ -23,15 +23,15 @@ import (
 
 // The previous release, which is the oldest one that may share data with this one.
 const (
-	Minimum     = command.Release04
-	MinimumName = "0.4"
+	Minimum     = command.Version(12)
+	MinimumName = "0.5"
 )
 
 // Release is the barrier from which no earlier release can use the data.
 type Release command.Version
 
-// Release05 guards the features of release 0.5.
-const Release05 = Release(command.Release04 + 1)
+// Release06 guards the features of release 0.6.
+const Release06 = Release(Minimum + 1)
 
 // Active reports whether the release's features may be used. Once true, it stays true. Until then,
 // it waits for the system shard, so that it sees a CLUSTER UPGRADE that another node has answered.

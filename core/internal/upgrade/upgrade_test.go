@@ -17,7 +17,7 @@ import (
 
 func TestRelease_singleServer(t *testing.T) {
 	t.Parallel()
-	if command.Version(upgrade.Release05) != command.MaxVersion() {
+	if command.Version(upgrade.Release06) != command.MaxVersion() {
 		t.Fatal("CLUSTER UPGRADE does not raise the barrier to the newest release")
 	}
 	logs := t.TempDir()
@@ -27,11 +27,11 @@ func TestRelease_singleServer(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = log.Close() })
 	f := enginetest.New(t, t.TempDir(), engine.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
-	require := func() error { return upgrade.Release05.Require(t.Context(), f.DB.Owners().Tables, "novelties") }
+	require := func() error { return upgrade.Release06.Require(t.Context(), f.DB.Owners().Tables, "novelties") }
 	if err := require(); err != nil {
 		t.Errorf("a new database: %v", err)
 	}
-	for _, old := range []command.Version{command.Release04, command.Release03, command.First} {
+	for _, old := range []command.Version{upgrade.Minimum, command.Release04, command.First} {
 		f.Close()
 		if err := enginetest.SetBarrier(f.Dir, old); err != nil {
 			t.Fatal(err)

@@ -10,12 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
-	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 // Flows runs flows.
@@ -54,9 +52,6 @@ func Statements(of func() Flows, own *System) statement.Table {
 		if f == nil {
 			return nil, Missing()
 		}
-		if err := own.checkRelease(ctx, c.Statement); err != nil {
-			return nil, err
-		}
 		return f.Do(ctx, c)
 	}
 	change := func(ctx context.Context, c *statement.Call) (string, error) {
@@ -79,22 +74,4 @@ func Statements(of func() Flows, own *System) statement.Table {
 
 		dialect.ApproveToolCall: {Change: change}, dialect.DenyToolCall: {Change: change},
 	}
-}
-
-// checkRelease refuses a statement that needs CLUSTER UPGRADE first.
-func (s *System) checkRelease(ctx context.Context, st *dialect.Statement) error {
-	switch n := st.Node.(type) {
-	case *ast.AlterFlow:
-		if n.Set.KeepTexts != nil {
-			return upgrade.Release05.Require(ctx, s.Tables, "keep_texts")
-		}
-	case *ast.CreateFlow:
-		if n.KeepTexts != nil {
-			return upgrade.Release05.Require(ctx, s.Tables, "keep_texts")
-		}
-		return upgrade.CheckFlow(ctx, s.Tables, &n.FlowSource, n.Steps)
-	case *ast.DecideToolCall:
-		return upgrade.Release05.Require(ctx, s.Tables, st.Kind.String())
-	}
-	return nil
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -38,15 +36,6 @@ type Adoption struct {
 // Adopt makes tables and has them filled. They are there for others all at once, or, when something
 // fails, not at all.
 func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
-	if slices.ContainsFunc(a.Tables, fulltext.HasPacked) {
-		err := upgrade.Release05.Require(ctx, s.Tables, "the backup's FULLTEXT indexes")
-		if err != nil {
-			return err
-		}
-	}
-	if err := s.admitStrict(ctx, a.Namespaces...); err != nil {
-		return err
-	}
 	if a.MayReplace != nil {
 		return s.adoptTable(ctx, a)
 	}
@@ -131,9 +120,6 @@ func (s *Schema) free(a *Adoption) error {
 
 // prepare makes a table that nobody sees.
 func (s *steps) prepare(ctx context.Context, t *ddl.Table) error {
-	if err := s.admitFlushPolicy(ctx, t); err != nil {
-		return err
-	}
 	key := catalog.TableKey(t.Namespace, t.Name)
 	if err := s.clearUnfinished(ctx, key); err != nil {
 		return err

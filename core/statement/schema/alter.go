@@ -84,11 +84,7 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return "", nil, err
 	}
 	warnOfAuthorPrefixes(c, t, next)
-	packed, err := s.packsIndexes(ctx, next)
-	if err != nil {
-		return "", nil, err
-	}
-	s.chooseIndexFormats(t, next, work, packed)
+	s.chooseIndexFormats(t, next, work)
 	if err := s.admitChecks(ctx, next); err != nil {
 		return "", nil, err
 	}
@@ -96,9 +92,6 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return fmt.Sprintf("table %s is unchanged", t.FullName()), nil, nil
 	}
 	if err := s.admitColumns(ctx, t, next); err != nil {
-		return "", nil, err
-	}
-	if err := s.admitFlushPolicy(ctx, next); err != nil {
 		return "", nil, err
 	}
 	if err := s.admitEmbeds(c, t, next); err != nil {

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -26,13 +24,7 @@ func recordDialect(t *ddl.Table) {
 // chooseIndexFormats selects the formats for the new indexes of next, and for all if its rows are
 // copied. previous is nil for a new table. An index that exists never changes its tokenizer, which
 // would change the results of searches.
-func (s *steps) chooseIndexFormats(
-	previous, next *ddl.Table, work ddl.RowWork, packed bool,
-) {
-	canBeLong := slices.ContainsFunc(next.PrimaryKey, func(column int) bool {
-		kind := next.Columns[column].Type.Kind
-		return kind == value.Text || kind == value.Bytes
-	})
+func (s *steps) chooseIndexFormats(previous, next *ddl.Table, work ddl.RowWork) {
 	next.Indexes = slices.Clone(next.Indexes)
 	for i := range next.Indexes {
 		x := &next.Indexes[i]
@@ -43,8 +35,7 @@ func (s *steps) chooseIndexFormats(
 		if previous != nil && previous.IndexByID(x.ID) != nil && work != ddl.CopyRows {
 			continue
 		}
-		x.Packed, x.Converted = x.Kind == ddl.FullTextIndex && packed, false
-		x.KeyDigests = x.Kind == ddl.FullTextIndex && canBeLong && !packed
+		x.Packed, x.Converted, x.KeyDigests = x.Kind == ddl.FullTextIndex, false, false
 		x.Parts = slices.Clone(x.Parts)
 		for n, column := range next.Positions(x)[:len(x.Parts)] {
 			x.Parts[n].ExactPrefix = x.Unique && x.Parts[n].Prefix > 0 &&
@@ -53,24 +44,13 @@ func (s *steps) chooseIndexFormats(
 	}
 }
 
-// packsIndexes reports whether the new full-text indexes of t are packed.
-func (s *steps) packsIndexes(ctx context.Context, t *ddl.Table) (bool, error) {
-	if !t.HasFullText() {
-		return false, nil
-	}
-	return upgrade.Release05.Active(ctx, s.Tables)
-}
-
-// PackTextIndexes marks the full-text indexes of earlier releases as packed, once CLUSTER UPGRADE
-// has run. The leaders of the shards then convert their entries. A table that is being changed
-// waits for a later call. This node must lead the system tables.
+// PackTextIndexes marks the full-text indexes of earlier releases as packed. The leaders of the
+// shards then convert their entries. A table that is being changed waits for a later call. This
+// node must lead the system tables.
 func (s *Schema) PackTextIndexes(ctx context.Context) (failed error) {
 	for _, t := range s.Catalog.Snapshot().All() {
 		if !canPack(t) {
 			continue
-		}
-		if active, err := upgrade.Release05.Active(ctx, s.Tables); !active || err != nil {
-			return err
 		}
 		_, err := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
 			return "", in.markPacked(ctx, t.ID)

@@ -41,9 +41,6 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 		Name: n.Name, Options: maps.Clone(n.Options), Created: s.Now().UTC(), CreatedBy: c.ID.Caller,
 		Strict: n.Strict,
 	}
-	if err := s.admitStrict(ctx, &doc); err != nil {
-		return "", err
-	}
 	normalizeCompatibility(c, doc.Options)
 	err = s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
@@ -65,9 +62,6 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 		return "", statement.NoNamespace(name)
 	}
 	doc.Strict = doc.Strict || n.Strict
-	if err := s.admitStrict(ctx, &doc); err != nil {
-		return "", err
-	}
 	if doc.Options == nil {
 		doc.Options = make(map[string]string)
 	}

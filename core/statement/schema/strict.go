@@ -1,14 +1,12 @@
 package schema
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -17,14 +15,6 @@ import (
 // In a STRICT namespace, a statement is completed with ENFORCED and OWNERS before it becomes a
 // definition, so nothing that reads or writes rows depends on the namespace. Parsed statements may
 // be shared, so they are copied. See docs/adr/0113-strict-namespaces.md.
-
-// admitStrict refuses a STRICT namespace while release 0.4, which would drop the mark, may run.
-func (s *Schema) admitStrict(ctx context.Context, namespaces ...*ddl.Namespace) error {
-	if !slices.ContainsFunc(namespaces, func(n *ddl.Namespace) bool { return n.Strict }) {
-		return nil
-	}
-	return upgrade.Release05.Require(ctx, s.Tables, "STRICT namespaces")
-}
 
 func (s *Schema) isStrict(name ident.NamespaceID) bool {
 	ns, ok := s.Catalog.Snapshot().Namespace(name)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -123,21 +122,12 @@ func TestStrict_warnings(t *testing.T) {
 	}
 }
 
-func TestStrict_waitsForUpgrade(t *testing.T) {
+func TestStrict_isRestoredAndAltered(t *testing.T) {
 	f, root := openStrict(t), enginetest.Root
 	f.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
 	f.Complete("BACKUP NAMESPACE app TO STORAGE safe")
-	f.Close()
-	if err := enginetest.SetBarrier(f.Dir, command.Release04); err != nil {
-		t.Fatal(err)
-	}
-	f.Open()
-	const restore = "RESTORE NAMESPACE app AS copy FROM STORAGE safe"
-	f.Fails(root, fault.Unsupported, "CREATE NAMESPACE other STRICT")
-	f.Fails(root, fault.Unsupported, "ALTER NAMESPACE old STRICT")
-	f.RunJob(restore, "failed")
-	f.Run(root, "CLUSTER UPGRADE; ALTER NAMESPACE old STRICT; ALTER NAMESPACE old SET (a = 'b')")
-	f.Complete(restore)
+	f.Run(root, "ALTER NAMESPACE old STRICT; ALTER NAMESPACE old SET (a = 'b')")
+	f.Complete("RESTORE NAMESPACE app AS copy FROM STORAGE safe")
 	f.Want(root, "app\ncopy\nold", "SELECT name FROM system.namespaces WHERE strict ORDER BY 1")
 	f.Want(root, "both", "SELECT owners FROM system.tables WHERE namespace = 'old'")
 }

@@ -78,11 +78,7 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if _, err := s.typeIndexExpressions(ctx, nil, t); err != nil {
 		return nil, "", err
 	}
-	packed, err := s.packsIndexes(ctx, t)
-	if err != nil {
-		return nil, "", err
-	}
-	s.chooseIndexFormats(nil, t, ddl.NoRowWork, packed)
+	s.chooseIndexFormats(nil, t, ddl.NoRowWork)
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return nil, "", err
 	}
@@ -90,9 +86,6 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	warnOfLanguages(c, nil, t)
 	warnOfMinutes(c, t)
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
-		return nil, "", err
-	}
-	if err := s.admitFlushPolicy(ctx, t); err != nil {
 		return nil, "", err
 	}
 	if err := s.admitEmbeds(c, nil, t); err != nil {

@@ -188,7 +188,7 @@ func (tc *temporaryChange) define(ctx context.Context, n *ast.CreateTable, ns *d
 	if _, err := tc.typeIndexExpressions(ctx, nil, t); err != nil {
 		return nil, err
 	}
-	tc.chooseIndexFormats(nil, t, ddl.NoRowWork, false)
+	tc.chooseIndexFormats(nil, t, ddl.NoRowWork)
 	t.ID, t.Created, t.CreatedBy = tc.tables.NewID(), tc.Now().UTC(), tc.call.ID.Caller
 	err = tc.Checks.CompileChecks(ctx, t)
 	t.Kind, t.State = ddl.TemporaryTable, ddl.Ready
@@ -331,7 +331,7 @@ func (tc *temporaryChange) completeAlter(ctx context.Context, t, planned *ddl.Ta
 		return nil, err
 	}
 	next.ID = tc.tables.NewID()
-	tc.chooseIndexFormats(t, next, ddl.CopyRows, false)
+	tc.chooseIndexFormats(t, next, ddl.CopyRows)
 	next.Indexes, next.Past, next.Gone, next.CreatedAs = completed(next.Indexes), nil, nil, nil
 	err = tc.Checks.CompileChecks(ctx, next)
 	next.Kind = ddl.TemporaryTable

@@ -3,7 +3,6 @@ package dml
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -14,11 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
-
-// joinChecker is implemented by a result.Groups that may refuse an UPDATE or DELETE with a join.
-type joinChecker interface {
-	CheckJoinedWrite(context.Context) error
-}
 
 // change runs an UPDATE or DELETE. It first collects what its query finds, and then reads the
 // whole rows by key, so that the query can use indexes and need not decode other columns.
@@ -32,9 +26,6 @@ func (s *statement) change() error {
 	var found []value.Value // the registers of Carry, row after row
 	for _, t := range s.targets {
 		s.x.Sources[t.Table.Number].Changed = true
-		if checker, ok := f.Env.Groups.(joinChecker); ok && s.Joined {
-			f.Fail(checker.CheckJoinedWrite(f.Ctx))
-		}
 	}
 	rows := s.query.New(s.x)
 	for rows.Open(); rows.Next(); {

@@ -76,23 +76,3 @@ func (p *parser) indexHints(t *TableName) (hints []IndexHint) {
 	}
 	return hints
 }
-
-// HasHintsOf05 reports whether the text has an index hint that release 0.4 can't parse: one with
-// FOR, or one after the alias in DELETE FROM t a.
-func (s *Summary) HasHintsOf05() bool {
-	for i := range s.tokens {
-		if scope, _, ok := s.hintAt(i); ok && scope != ForAll {
-			return true
-		}
-		if s.startsWith(i, "DELETE", "FROM") {
-			alias := s.nameEnd(i+2) + 1
-			if s.is(alias, "AS") {
-				alias++
-			}
-			if _, _, ok := s.hintAt(alias + 1); ok {
-				return true
-			}
-		}
-	}
-	return false
-}

@@ -44,16 +44,6 @@ func (s *Summary) Defines(kind string) bool {
 	return false
 }
 
-// Calls reports whether the text has a function's name, followed by a parenthesis.
-func (s *Summary) Calls(function string) bool {
-	for i := range s.tokens {
-		if s.is(i, function) && s.kind(i+1) == dialect.LeftParen {
-			return true
-		}
-	}
-	return false
-}
-
 // HasPipes reports whether the text has the operator ||.
 func (s *Summary) HasPipes() bool {
 	return slices.ContainsFunc(s.tokens, func(t dialect.Token) bool { return t.Text(s.src) == "||" })

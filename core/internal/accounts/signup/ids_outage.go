@@ -50,7 +50,7 @@ func (s *Service) askReplicas(
 		if cancel(); fault.Is(err, fault.AlreadyExists) {
 			return nil, errTaken(id)
 		}
-		// After any other error, as from release 0.4, the shards are left for the caller.
+		// After any other error, the shards are left for the caller.
 		left = slices.DeleteFunc(left, func(s ident.ShardID) bool { return slices.Contains(searched, s) })
 	}
 	return left, nil

@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -135,9 +134,6 @@ func (s *Service) TokensToday(ctx context.Context, model string) (int64, error) 
 func (s *Service) UsageRows(ctx context.Context, id session.Identity, user, first, last string) (
 	rows [][]value.Value, err error,
 ) {
-	if err := upgrade.Release05.Require(ctx, s.deps.Tables, "system.model_usage"); err != nil {
-		return nil, err
-	}
 	// An empty result would make a back end bill nothing.
 	if id.Role == ident.RoleService && id.As == "" && user != "" && user != string(id.Caller) {
 		return nil, fault.New(fault.PermissionDenied, "a service sees a user's rows of "+

@@ -44,11 +44,6 @@ type Definition struct {
 	FormerFingerprints []string `json:"former_fingerprints,omitempty"`
 }
 
-// NeedsRelease05 reports whether the model has an option that release 0.4 would ignore.
-func (d *Definition) NeedsRelease05() bool {
-	return d.DailyTokens > 0 || d.Headers != "" || d.Query != ""
-}
-
 // SealLabel binds the encrypted secret to its model and to the server that it was given for.
 func (d *Definition) SealLabel() string { return "model:" + d.Name + "@" + d.origin() }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -43,14 +42,6 @@ func withEstimates(u modelapi.Usage, inputBytes, uncountedBytes int) modelapi.Us
 // Prepare must precede a statement that sets options of a model. If they give it a cap, the tokens
 // that it has used today without one count against that.
 func (s *Service) Prepare(ctx context.Context, name string, options map[string]string) error {
-	for _, option := range []string{"daily_tokens", "headers", "query"} {
-		if options[option] == "" {
-			continue
-		}
-		if err := upgrade.Release05.Require(ctx, s.deps.Tables, "the option "+option); err != nil {
-			return err
-		}
-	}
 	if options["daily_tokens"] == "" {
 		return nil
 	}
@@ -90,10 +81,6 @@ func (h *Handle) checkTokens(ctx context.Context) error {
 		if e.Limit <= 0 {
 			continue
 		}
-		// No model has a cap before the upgrade.
-		if err := upgrade.Release05.Require(ctx, s.deps.Tables, "limits.user.model_tokens"); err != nil {
-			return err
-		}
 		b, err := s.ledger.balanceOf(ctx, e.Owner, now)
 		if err != nil {
 			return err
@@ -131,9 +118,6 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 ) {
 	s, charged := h.service, h.charged
 	h.charged = 0
-	if active, err := upgrade.Release05.Active(ctx, s.deps.Tables); !active || err != nil {
-		return s.countTokens, err
-	}
 	var total int64
 	for _, e := range payers {
 		total += e.Tokens

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -22,9 +21,6 @@ func (c *call) place(i int) (ident.ShardID, error) {
 	switch splits := c.cluster.splits; {
 	case c.Hosted != nil:
 		return 0, c.m.requireLeader(c.Hosted.Lead)
-	case c.lacksTransaction(i):
-		c.m.Board.Refuse(fault.TransactionConflict)
-		return 0, c.locate(i, transaction.ErrMovedAndRolledBack)
 	case i > c.cluster.first && (!splits || c.session.state.Tx != nil):
 		return 0, nil
 	case !splits:
@@ -46,13 +42,6 @@ func (c *call) place(i int) (ident.ShardID, error) {
 		c.m.Board.Refuse(fault.CodeOf(err))
 	}
 	return 0, err
-}
-
-// lacksTransaction reports whether another node has handed the request over in the middle of a
-// transaction, as one of release 0.4 does with the COMMIT after it has lost a shard.
-func (c *call) lacksTransaction(i int) bool {
-	return i == c.cluster.first && c.Session == nil && leavesTransactionOpen(c.stmts[:i]) &&
-		!c.m.hasFixedNode(&c.stmts[i])
 }
 
 // missingShard returns the shard for which another node has sent the statement at i here, or 0.

@@ -117,7 +117,7 @@ func (s *Shards) Propose(ctx context.Context, c *command.Command) (out apply.Out
 }
 
 // RelayDecision has another node propose a command.Decide, and reports whether one has returned the
-// decision. Those of release 0.4 don't. It leaves the caller time to propose the command itself.
+// decision. It leaves the caller time to propose the command itself.
 func (s *Shards) RelayDecision(ctx context.Context, c *command.Command) (apply.Outcome, bool) {
 	nodes := slices.DeleteFunc(s.opts.Candidates(c.Shard), func(n cluster.Node) bool {
 		return n.ID == s.opts.Log.Node()

@@ -114,7 +114,6 @@ func (s *Settler) Convert(ctx context.Context) error {
 // PurgeOwner removes the words and keys of an owner's earlier rows from all packed indexes, on the
 // leader of the owner's shard. REQUIRES: UseNodes was called.
 func (s *Settler) PurgeOwner(ctx context.Context, owner ident.UserID) error {
-	// Without a packed index, the leader may run release 0.4.
 	if !slices.ContainsFunc(s.Catalog.Snapshot().All(), HasPacked) {
 		return nil
 	}

@@ -19,7 +19,7 @@ type ownerSearch struct {
 	Table  ident.TableID `json:"table"`
 	Groups bool          `json:"groups"`
 	Except ident.UserID  `json:"except,omitempty"`
-	// SkipDropped leaves out dropped users and groups. Release 0.4 ignores it.
+	// SkipDropped leaves out dropped users and groups.
 	SkipDropped bool `json:"skip_dropped,omitempty"`
 }
 

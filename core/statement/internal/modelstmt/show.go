@@ -61,7 +61,9 @@ func (p *Parts) list(ctx context.Context, c *statement.Call, _ *ast.ShowModels) 
 	return &statement.Answer{Columns: columns, Rows: result.Given(rows)}, nil
 }
 
-func usesLaterColumns(d model.Definition) bool { return d.NeedsRelease05() }
+func usesLaterColumns(d model.Definition) bool {
+	return d.DailyTokens > 0 || d.Headers != "" || d.Query != ""
+}
 
 // missingRows returns a row with only a name and a problem for each model that doesn't exist
 // although an embedding column waits for it, as after the restore of a namespace.

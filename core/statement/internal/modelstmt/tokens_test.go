@@ -10,7 +10,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
@@ -144,25 +143,6 @@ func TestUsage_isRestored(t *testing.T) {
 	testkit.Eventually(t, "the export has the usage", func() bool {
 		return len(enginetest.FilesContaining(t, f.Dir, "model_usage.ndjson")) > 0
 	})
-}
-
-func TestTokens_needTheUpgrade(t *testing.T) {
-	t.Parallel()
-	f := openGranted(t, engine.Options{Models: engine.ModelOptions{TokensPerDay: 100}})
-	f.Close()
-	if err := enginetest.SetBarrier(f.Dir, command.Release04); err != nil {
-		t.Fatal(err)
-	}
-	f.Open()
-	f.Run(root, usesModel)
-	f.Fails(root, fault.Unsupported, usage)
-	f.Fails(root, fault.Unsupported, "ALTER MODEL mini SET (daily_tokens = 4)")
-	f.Fails(root, fault.Unsupported, "ALTER MODEL mini SET (query = 'v=1')")
-	f.Fails(root, fault.Unsupported, `ALTER MODEL mini SET (headers = '{"a": "b"}')`)
-	f.Fails(alice, fault.Unsupported, usesModel)
-	f.Run(root, "CLUSTER UPGRADE")
-	f.Run(alice, usesModel)
-	f.Want(root, "alice:1:2", usage)
 }
 
 func TestShowModels_keepsReleasedPositionsWithoutCap(t *testing.T) {
