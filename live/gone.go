@@ -107,3 +107,14 @@ func (r *reading) heard(cursor clock.Seq) error {
 	}
 	return err
 }
+
+// hideExpired protects the rows that had expired at a cursor but were removed after it. A
+// subscriber who has only just been allowed to read the stream may never have seen them, so their
+// removal causes a new snapshot instead of a Delete with their contents.
+func (r *reading) hideExpired(cursor clock.Seq) error {
+	ok, err := r.sub.allowsCursor(clock.SeqAt(cursor.Time().Add(-evictTime)))
+	if v := r.sub.sight; !ok {
+		v.doubt = max(v.doubt, clock.ExpiredBelow(cursor.Time(), r.query.Table.TTL))
+	}
+	return err
+}

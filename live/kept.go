@@ -183,14 +183,13 @@ func (k *kept) resume(ctx context.Context, s *Subscription) error {
 		return err
 	}
 	from := *s.opts.From
-	why, err := k.result.unchanged(ctx, from, a.pos)
+	why := CursorUnknown
+	ok, err := s.allowsCursor(from)
+	if ok { // otherwise an error of the filter could quote a past row
+		why, err = k.result.unchanged(ctx, from, a.pos)
+	}
 	if err != nil {
 		return err
-	}
-	if ok, err := s.allowsCursor(from); err != nil {
-		return err
-	} else if !ok {
-		why = CursorUnknown
 	}
 	// A result that pauses after a whole run may be older than the cursor.
 	missed := why == StateNotKept && 0 < from && from < a.pos && k.canRebuild()

@@ -226,6 +226,9 @@ func (r *reading) resume(ctx context.Context) error {
 		s.sight.had, s.sight.aged = start, r.expired
 		if r.query.Table.TTL > 0 {
 			r.resumed(from)
+			if err := r.hideExpired(from); err != nil {
+				return err
+			}
 		}
 	}
 	if !s.quiet {

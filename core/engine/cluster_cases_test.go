@@ -193,6 +193,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"RemoteNodeStops":             testClusterTransactionOutlivesANode,
 	"RepeatedFormResends":         testClusterRepeatedFormResends,
 	"RestoreErasedSegments":       testClusterRestoreErasedSegments,
+	"ResumeNeedsRights":           testClusterResumeNeedsRights,
 	"ResyncAfterRestart":          testClusterResyncAfterRestart,
 	"RollingUpgrade":              testClusterRollingUpgrade,
 	"RoutesAroundASilentNode":     testClusterRoutesAroundASilentNode,

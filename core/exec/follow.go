@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -131,11 +130,9 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	} else {
 		spec.Part = sub.Of != ""
 		r.asMember(&spec)
+		r.checkPassedRoles(&spec)
 		r.asReader(&spec)
-	}
-	if readsDeletedRows(spec.Query) {
-		// The rows at the cursor depend on the role that the subscriber had then.
-		spec.MayResume = func(clock.Seq) (bool, error) { return false, nil }
+		r.restrictResume(&spec)
 	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
 	spec.Budget, spec.Peer, spec.Ask = sub.Budget, sub.Peer, sub.Ask

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -119,7 +118,7 @@ func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 }
 
 // asMember has a live query over the rows of a group end when who runs r may not read them any
-// more, and keeps it from replaying changes from before they joined.
+// more.
 func (r *run) asMember(spec *live.Spec) {
 	g, ok := spec.User.Group()
 	if !ok {
@@ -130,13 +129,6 @@ func (r *run) asMember(spec *live.Spec) {
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
 		spec.Member = id.User()
-	}
-	if member := spec.Member; member != "" {
-		spec.MayResume = func(cursor clock.Seq) (bool, error) {
-			v := x.Env.DB.View()
-			defer v.Release()
-			return x.groups.MemberSince(v, g, member, cursor)
-		}
 	}
 	follows, owner := spec.Query.Follows(), spec.User
 	spec.May = func() error {

@@ -180,15 +180,13 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	return remote, err == nil, err
 }
 
-// asReader restricts a live query on another user's profile to the rows that are current while it
-// runs, and ends it when that user is dropped.
+// asReader ends a live query on another user's profile when that user is dropped.
 func (r *run) asReader(spec *live.Spec) {
 	if !r.readsProfile {
 		return
 	}
 	x, id, t, user := r.x, r.id, spec.Query.Table, spec.User
 	spec.Reader = true
-	spec.MayResume = func(clock.Seq) (bool, error) { return false, nil }
 	spec.May = func() error {
 		v := x.Env.DB.View()
 		defer v.Release()

@@ -118,6 +118,9 @@ type Table struct {
 	// Rules are the grants and policies, or nil if there are none. They apply only to tables that
 	// are per user.
 	Rules *Rules `json:"rules,omitempty"`
+	// SelectGranted has a seq for each grantee whose SELECT was revoked and then granted again. No
+	// change before the last such GRANT has a higher seq. The map must not be modified.
+	SelectGranted map[Grantee]clock.Seq `json:"select_granted,omitempty"`
 	// Readers says who may read a user's current rows. It applies only to per-user tables.
 	Readers Readers `json:"readers,omitempty"`
 	// Owners says whether the rows of users, of groups or of both can be written. It applies only to

@@ -3,9 +3,11 @@ package schema
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -60,8 +62,32 @@ func (s *steps) changeRules(ctx context.Context, c *statement.Call, n *ast.Chang
 	if next == t {
 		return fmt.Sprintf("the rules of table %s are unchanged", t.FullName()), nil
 	}
+	if err := s.recordSelectGrants(ctx, t, next); err != nil {
+		return "", err
+	}
 	return fmt.Sprintf("the rules of table %s were changed", t.FullName()),
 		s.alter(applied.Mark(ctx), t, next)
+}
+
+// recordSelectGrants updates next.SelectGranted for the grantees who may read next but not t. The
+// seq comes from the shards, because their clocks may be ahead of this node's.
+func (s *steps) recordSelectGrants(ctx context.Context, t, next *ddl.Table) error {
+	newReaders := slices.DeleteFunc(ddl.Grantees(), func(g ddl.Grantee) bool {
+		return t.Grant(g, ddl.SelectPrivilege).Allowed || !next.Grant(g, ddl.SelectPrivilege).Allowed
+	})
+	if len(newReaders) == 0 {
+		return nil
+	}
+	seq, err := s.fence(ctx, t, false)
+	if err != nil {
+		return err
+	}
+	next.SelectGranted = make(map[ddl.Grantee]clock.Seq)
+	maps.Copy(next.SelectGranted, t.SelectGranted)
+	for _, g := range newReaders {
+		next.SelectGranted[g] = seq
+	}
+	return nil
 }
 
 func (s *Schema) compilePolicy(

@@ -23,7 +23,7 @@ var undeclared = []string{
 	"Table.NextColumn", "Table.NextIndex", "Table.Past", "Table.Changed", "Table.ChangedBy", "Table.Since",
 	"Table.LastRewrite", "Table.CopiedAt", "Check.Dialect", "Check.Filter", "Index.KeyDigests", "IndexPart.ExactPrefix",
 	"Type.CollationVersion", "Table.ClauseCollations", "Table.CrossNamespaceKey", "Table.HadHistory", "Index.Packed", "Index.Converted",
-	"Table.Restore", "Table.RestoredAs", "Table.DBAOnly", "Table.UnchargedUpTo",
+	"Table.Restore", "Table.RestoredAs", "Table.DBAOnly", "Table.UnchargedUpTo", "Table.SelectGranted",
 	// Unfinished schema changes, which a restore discards.
 	"Table.Unfenced", "Table.Successor", "Table.Former", "Table.Gone", "Table.Rewrite", "Index.Building",
 	"Check.Unverified", "Check.Replaced", "ForeignKey.Unverified", "ForeignKey.Replaced", "ForeignKey.Trusted",
