@@ -30,3 +30,19 @@ func TestGenerate_tokens(t *testing.T) {
 	a.run(alice, askSQL(2))
 	a.answers(alice, 2, "|error 0 0 0 RATE_LIMIT_EXCEEDED")
 }
+
+func TestGenerate_inputOverTheWholeCap(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, "ALTER MODEL chat SET (daily_tokens = 1000)")
+	a.run(root, answerFlow("MESSAGES (SELECT 'user' AS role, REPEAT('word', IF(NEW.id = 1, 1000, 900)) AS content)"+
+		intoAnswer+" ON ERROR CONTINUE"))
+	a.provider.Script(says("fits"))
+	a.run(alice, askSQL(1))
+	a.answers(alice, 1, "|error 0 0 0 INVALID_PARAMETER")
+	a.run(alice, askSQL(2))
+	a.answers(alice, 2, "fits|stop 10 5 0")
+	if n := len(a.provider.Requests()); n != 1 {
+		t.Errorf("the provider got %d requests, want 1", n)
+	}
+}

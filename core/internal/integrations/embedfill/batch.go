@@ -66,8 +66,9 @@ func (c *column) step(ctx context.Context) (progressed bool, err error) {
 		return true, nil
 	}
 	var batch, held []*batchItem
+	accepted := make(payerBytes)
 	for _, q := range due {
-		items, err := c.takeDue(ctx, h, q, m.maxTexts/len(due))
+		items, err := c.takeDue(ctx, h, q, m.maxTexts/len(due), accepted)
 		if err != nil {
 			c.pauseOwner(ctx, q, err)
 		}
@@ -171,9 +172,9 @@ func (c *column) reportRefusal(ctx context.Context, err error) {
 
 // takeDue returns up to limit of an owner's due texts, and charges their payers. Texts that were
 // not refused come first, and of those the newest. It may return some together with an error.
-func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, limit int) (
-	items []*batchItem, err error,
-) {
+func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, limit int,
+	accepted payerBytes,
+) (items []*batchItem, err error) {
 	if dropped, err := c.forgetDropped(q); dropped || err != nil {
 		return nil, err
 	}
@@ -208,7 +209,7 @@ func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, li
 	if err = cmp.Or(err, payerErr); err != nil {
 		return items, err
 	}
-	return append(items, c.chargeAll(ctx, h, unpaid)...), nil
+	return append(items, c.chargeAll(ctx, h, c.withinTokens(h, unpaid, accepted))...), nil
 }
 
 // forgetDropped empties the queue of a dropped or erased user, whose rows may still be stored.

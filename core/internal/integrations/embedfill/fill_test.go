@@ -271,7 +271,7 @@ func TestFill_randomOperations(t *testing.T) {
 
 func TestFill_resumesAfterTheCap(t *testing.T) {
 	f := start(t, engine.Options{})
-	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 1)")
+	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 2)") // one text
 	f.insertTexts(alice, "notes", "text", 150)
 	f.insertTexts(bob, "notes", "text", 30)
 	f.awaitProblem("daily_tokens")

@@ -34,7 +34,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -73,6 +72,9 @@ type Filler struct {
 	seed maphash.Seed
 	// shares limits filling to half of each payer's calls. It is nil if those have no limit.
 	shares *ratelimit.Buckets
+	// untracedBytes is the size of the untraced texts that were charged on untracedDay; see payer.
+	untracedBytes int
+	untracedDay   time.Time
 
 	snapshot *catalog.Snapshot
 	tables   []*ddl.Table // those of snapshot that have columns to fill
@@ -175,7 +177,7 @@ func (c *column) send(ctx context.Context, h *model.Handle, items []*batchItem, 
 		r.texts, r.payers = append(r.texts, item.text), append(r.payers, item.row.payer.identity())
 		r.throttled = r.throttled || item.row.throttled
 	}
-	n := modelapi.BatchSize(r.texts)
+	n := h.BatchSize(r.texts)
 	r.items, r.texts, r.payers = slices.Clone(items[:n]), r.texts[:n], r.payers[:n]
 	r.markRunning(true)
 	r.model.requests = append(r.model.requests, r)

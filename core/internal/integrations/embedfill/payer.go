@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -30,7 +31,8 @@ const (
 type payer struct {
 	budget ident.UserID // a user, the visitors or a group; "" for no limit
 	// untraced is set if a group or nobody pays only because the writer is unknown or gone. All such
-	// texts have one share, so a user gains little by waiting until the server has forgotten them.
+	// texts have one share of calls and one user's tokens, so a user gains little by waiting until
+	// the server has forgotten them.
 	untraced bool
 }
 
@@ -136,6 +138,41 @@ func (c *column) previous(changes *table.Changes, r *unfilledRow) (_ *unfilledRo
 	return c.decode(r.pk, *before)
 }
 
+// payerBytes is the size of each payer's texts in one batch.
+type payerBytes map[ident.UserID]int
+
+// withinTokens returns the items that fit into the daily limits of tokens, and adds them to
+// accepted. A batch has at most a day's tokens of each payer, from however many groups.
+func (c *column) withinTokens(h *model.Handle, items []*batchItem, accepted payerBytes) (
+	fitting []*batchItem,
+) {
+	if today := c.now().Truncate(24 * time.Hour); !today.Equal(c.untracedDay) {
+		c.untracedDay, c.untracedBytes = today, 0
+	}
+	untraced := c.untracedBytes
+	for _, item := range items {
+		p, size := item.row.payer, len(item.text)
+		switch refusal := h.PaidBy(p.identity()).CheckInput(size); {
+		case refusal != nil:
+			c.awaitHigherLimit(item, refusal.Message)
+		case p.untraced && !c.Models.FitsUserLimit(untraced+size):
+			c.awaitHigherLimit(item, "the texts of unknown writers have used one user's tokens for "+
+				"today (limits.user.model_tokens)")
+		case p.budget == "" || c.Models.FitsUserLimit(accepted[p.budget]+size):
+			accepted[p.budget] += size
+			if fitting = append(fitting, item); p.untraced {
+				untraced += size
+			}
+		}
+	}
+	return fitting
+}
+
+func (c *column) awaitHigherLimit(item *batchItem, reason string) {
+	item.row.refusedAt, item.row.due = c.now(), c.now().Add(backoff.Max)
+	c.reportProblem("some rows are waiting: " + reason)
+}
+
 // chargeAll returns the items that their payers had room for. The others wait.
 func (c *column) chargeAll(ctx context.Context, h *model.Handle, items []*batchItem) (
 	charged []*batchItem,
@@ -149,6 +186,8 @@ func (c *column) chargeAll(ctx context.Context, h *model.Handle, items []*batchI
 		for i, item := range items {
 			if item.row.charged = i < paid; !item.row.charged {
 				item.row.refusedAt, item.row.due = c.now(), c.retryTime(err)
+			} else if p.untraced {
+				c.untracedBytes += len(item.text)
 			}
 		}
 		if charged = append(charged, items[:paid]...); err == nil {

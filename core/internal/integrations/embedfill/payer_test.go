@@ -104,3 +104,33 @@ func TestPayer_newModelCostsWritersNothing(t *testing.T) {
 	f.Run(root, "ALTER MODEL mini SET (name = 'text-embedding-3-large')")
 	f.settlesAt("alice", 11)
 }
+
+func TestPayer_groupsDoNotMultiplyTokens(t *testing.T) {
+	f := start(t, engine.Options{Models: engine.ModelOptions{TokensPerDay: 1000}})
+	f.Run(root, "CREATE USER 'carol'")
+	carol := engine.Identity{Caller: "carol", Role: ident.RoleUser}
+	// The provider counts words, so both it and the estimate give each text 500 tokens.
+	insert := "BEGIN; "
+	for i := range 8 {
+		f.Run(root, fmt.Sprintf("CREATE GROUP 'g%d'; ALTER GROUP 'g%[1]d' ADD MEMBER 'carol'", i))
+		insert += fmt.Sprintf("INSERT INTO app.g%d.notes (id, body) VALUES (1, REPEAT('abc ', 500)); ", i)
+	}
+	f.Run(carol, insert+"COMMIT")
+	f.settlesAt("abc", 2)
+	// Now each group pays for itself.
+	f.Run(root, "DROP USER 'carol'")
+	f.pass(3 * time.Minute)
+	f.settlesAt("abc", 4)
+}
+
+func TestPayer_textOverTheWholeLimitWaits(t *testing.T) {
+	f := start(t, engine.Options{Models: engine.ModelOptions{TokensPerDay: 100}})
+	f.Run(alice, "INSERT INTO app.notes (id, body) VALUES (1, REPEAT('long', 101)), (2, 'short')")
+	f.settlesAt("short", 1)
+	f.awaitProblem("about 101 tokens")
+	f.wantSent("long", 0)
+	f.Close()
+	f.Opts.Models.TokensPerDay = 101
+	f.Open()
+	f.awaitFilled(alice, "notes")
+}

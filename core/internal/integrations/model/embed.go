@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
@@ -58,7 +59,8 @@ func (s *Service) TryEmbed(ctx context.Context, c Caller, name string, texts []s
 	if err == nil || ctx.Err() != nil {
 		return vectors, err
 	}
-	if !fault.Is(err, fault.RateLimitExceeded) && !fault.Is(err, fault.PayloadTooLarge) { // no flood
+	if !fault.Is(err, fault.RateLimitExceeded) && !fault.Is(err, fault.PayloadTooLarge) &&
+		detail.ReasonOf(err) != detail.ModelContextFull { // no flood
 		s.deps.Logger.Warn("TRY_EMBED returns NULL", "model", h.Name, "code", fault.CodeOf(err))
 	}
 	return slices.Repeat([]value.Value{value.NullValue}, len(texts)), nil
@@ -84,6 +86,9 @@ func (h *Handle) embedQueries(ctx context.Context, texts []string, attempts int)
 			return nil, fault.New(fault.PayloadTooLarge, "the text of EMBED is longer than %d bytes; "+
 				"shorten or split it", MaxTextBytes)
 		}
+	}
+	if refusal := h.CheckInput(totalBytes(texts)); refusal != nil {
+		return nil, h.Fault(refusal)
 	}
 	if err := h.Charge(ctx, len(texts)); err != nil {
 		return nil, err
@@ -130,12 +135,24 @@ func (h *Handle) EmbedFor(ctx context.Context, texts []string, payers []session.
 	if err := h.checkTokens(ctx); err != nil {
 		return nil, err
 	}
+	if refusal := h.CheckInput(totalBytes(texts)); refusal != nil {
+		return nil, refusal
+	}
 	shares := make(map[ident.UserID]entry)
 	for i, text := range texts {
 		e := h.PaidBy(payers[i]).callerEntry(mostTokens(text))
 		shares[e.Owner] = entry{Owner: e.Owner, Tokens: shares[e.Owner].Tokens + e.Tokens}
 	}
 	return h.embedBatch(ctx, texts, modelapi.Document, slices.Collect(maps.Values(shares))...)
+}
+
+// BatchSize returns how many of the first texts fit into one call of EmbedFor, and at least one.
+func (h *Handle) BatchSize(texts []string) int {
+	n := modelapi.BatchSize(texts)
+	for n > 1 && !h.fitsCap(totalBytes(texts[:n])) {
+		n--
+	}
+	return n
 }
 
 func totalBytes(texts []string) (n int) {

@@ -36,6 +36,9 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 		return onEvent(text)
 	}
 	size, began := promptBytes(prompt), false
+	if refusal := h.CheckInput(size); refusal != nil {
+		return modelapi.Answer{}, refusal
+	}
 	settle, err := h.reserve(ctx, h.callerEntry(int64(size+cmp.Or(h.MaxTokens, defaultAnswerTokens))))
 	if err != nil {
 		return modelapi.Answer{}, err

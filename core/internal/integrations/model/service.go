@@ -164,8 +164,8 @@ var refusals = map[modelapi.Kind]struct {
 // Fault returns the error for the caller after a request has failed for good.
 func (h *Handle) Fault(e *modelapi.Error) error {
 	switch {
-	case fault.Is(e.Err, fault.RateLimitExceeded): // a limit of ours, so no request was made
-		return e.Err
+	case fault.Is(e.Err, fault.RateLimitExceeded), detail.ReasonOf(e.Err) == detail.ModelContextFull:
+		return e.Err // a limit of ours, so no request was made
 	case fault.Is(e.Err, fault.PermissionDenied): // the host has an address that is not allowed
 		return h.failure(fault.PreconditionFailed, "can't be called", e)
 	case e.Kind != "":

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +19,8 @@ import (
 )
 
 // A request may start while the used and reserved tokens are below each limit. It reserves as many
-// as it can use, so only the last request goes beyond a limit. See docs/adr/0123-model-tokens.md.
+// as it can use, so only the last request goes beyond a limit. A request whose input alone exceeds
+// a whole limit never starts. See docs/adr/0123-model-tokens.md.
 
 const (
 	bytesPerToken = 4 // for estimates; a reservation assumes 1
@@ -72,6 +74,36 @@ func (h *Handle) callerEntry(tokens int64) entry {
 
 func (h *Handle) capEntry(tokens int64) entry {
 	return entry{Owner: capOwner(h.Name), Tokens: tokens, Limit: int64(h.DailyTokens)}
+}
+
+// FitsUserLimit reports whether an input of this size is within a user's tokens for a whole day.
+func (s *Service) FitsUserLimit(inputBytes int) bool {
+	return s.deps.TokensPerDay <= 0 || estimateTokens(inputBytes) <= int64(s.deps.TokensPerDay)
+}
+
+func (h *Handle) fitsCap(inputBytes int) bool {
+	return h.DailyTokens <= 0 || estimateTokens(inputBytes) <= int64(h.DailyTokens)
+}
+
+// CheckInput refuses an input that alone exceeds the caller's daily limit or the model's cap. Such
+// a request would count in full if it were stopped before the provider refused it.
+func (h *Handle) CheckInput(inputBytes int) *modelapi.Error {
+	var limit string
+	switch {
+	case h.caller.budget() != "" && !h.service.FitsUserLimit(inputBytes):
+		limit = fmt.Sprintf("the %d that a user may use in a day (limits.user.model_tokens)",
+			h.service.deps.TokensPerDay)
+	case !h.fitsCap(inputBytes):
+		limit = "the model may use in a day (daily_tokens)"
+	default:
+		return nil
+	}
+	h.service.limited.Add(1)
+	err := fault.New(fault.InvalidParameter, "the input for model %s has about %d tokens, more than "+
+		"%s; send less text or a smaller file, or raise that limit", h.Name,
+		estimateTokens(inputBytes), limit)
+	return &modelapi.Error{Kind: modelapi.TooLarge, BadInput: true, Message: err.Message,
+		Err: detail.WithReason(err, detail.ModelContextFull)}
 }
 
 // checkTokens refuses the caller if a limit is reached. It only reads, so a flood writes nothing.
@@ -129,6 +161,14 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 	id, now, errs := rand.Text()[:13], s.deps.Now(), make([]error, len(entries))
 	var posts sync.WaitGroup
 	for i := range entries {
+		// The cap waits for the user's limit. Otherwise a burst of one user's requests would fill it
+		// until their reservations were taken back, and other users would be refused meanwhile.
+		if i == len(payers) && payers[0].Limit > 0 {
+			if posts.Wait(); cmp.Or(errs...) != nil {
+				entries = entries[:i]
+				break
+			}
+		}
 		e := &entries[i]
 		e.Model, e.At, e.ID = h.Name, now, id
 		posts.Go(func() {

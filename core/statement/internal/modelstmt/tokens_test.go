@@ -1,6 +1,7 @@
 package modelstmt_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -120,6 +121,63 @@ func TestModelTokens_ofAUser(t *testing.T) {
 	f.Opts.Models.TokensPerDay = 0
 	f.restart(3)
 	f.useUp(alice, 2) // neither refusal has cost a call
+}
+
+func TestModelTokens_inputOverAWholeLimit(t *testing.T) {
+	t.Parallel()
+	f := openWithLimit(t, 2)
+	f.Opts.Models.TokensPerDay = 100
+	f.restart(2)
+	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 1000)")
+	const twoTexts = "SELECT EMBED('mini', REPEAT('a', 200)), EMBED('mini', REPEAT('b', $1))"
+	f.contains(f.Fails(alice, fault.InvalidParameter, twoTexts, 201), "limits.user.model_tokens")
+	f.contains(f.Fails(root, fault.InvalidParameter, twoTexts, 3801), "daily_tokens")
+	f.Want(alice, "1", "SELECT COUNT(TRY_EMBED('mini', REPEAT('a', 401))) + 1")
+	f.wantCalls(0)
+	f.Run(alice, twoTexts, 200) // the refusals have cost no call
+	f.Run(root, twoTexts, 3000)
+}
+
+func TestModelTokens_stoppedBurstTakesOneUsersLimit(t *testing.T) {
+	t.Parallel()
+	f := openWithLimit(t, -1)
+	f.Opts.Models.TokensPerDay = 1000
+	f.restart(-1)
+	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 8000)")
+	const burst = 40
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	sentOrRefused := make(chan struct{}, 2*burst)
+	f.provider.OnRequest(func(r modeltest.Request) *modeltest.Failure {
+		if len(r.Texts[0]) > 1000 {
+			sentOrRefused <- struct{}{}
+			<-ctx.Done()
+		}
+		return nil
+	})
+	var callers sync.WaitGroup
+	for range burst {
+		h, err := f.host.Models.Open(ctx, engine.ModelCaller{Rights: root, Payer: alice}, "mini")
+		if err != nil {
+			t.Fatal(err)
+		}
+		callers.Go(func() {
+			if _, err := h.Embed(ctx, []string{strings.Repeat("a", 4000)}, modelapi.Query); err == nil {
+				t.Error("a stopped request has succeeded")
+			}
+			sentOrRefused <- struct{}{}
+		})
+	}
+	for range burst {
+		if n, err := f.host.Models.TokensToday(ctx, "mini"); err != nil || n > 4002 {
+			t.Errorf("the cap has %d tokens, more than one reservation (%v)", n, err)
+		}
+		<-sentOrRefused
+	}
+	stop()
+	callers.Wait()
+	f.contains(f.Rows(root, "SHOW MODELS"), " 8000 1000 ")
+	f.Run(bob, usesModel)
 }
 
 func TestUsage_isRestored(t *testing.T) {

@@ -71,7 +71,7 @@ function Outcome({ state, problem, answer, cost }: TurnRow) {
     <p className="problem">
       {state === "capped" ? "The assistant has reached its usage limit. Please try again later." : problems[problem ?? ""] ?? "The answer failed."}
       {cost === 0 && " You got your credits back."}
-      {import.meta.env.DEV && (state === "capped" ? " See daily_tokens in schema.sql." : " The server’s log has the reason.")}
+      {import.meta.env.DEV && (state === "capped" ? " See daily_tokens in schema.sql, and model_tokens in kalamdb.toml." : " The server’s log has the reason.")}
     </p>
   );
 }
