@@ -3,16 +3,15 @@ package reading
 import (
 	"slices"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 // needs remembers which shards a text has read, so that the query engine plans it
 // once and not twice. What is remembered may be wrong: then a barrier too many is
 // waited for, or the statement is planned again.
 type needs struct {
-	known *lru.Cache[needKey, need]
+	known *textcache.Cache[needKey, need]
 }
 
 type needKey struct {
@@ -28,13 +27,12 @@ type need struct {
 
 // Bounds of what is remembered.
 const (
-	maxNeeds    = 4096
+	needsBytes  = 4 << 20
 	maxNeedText = 4 << 10
 )
 
 func newNeeds() *needs {
-	cache, _ := lru.New[needKey, need](maxNeeds) // fails for a size below 1 only
-	return &needs{cache}
+	return &needs{textcache.New[needKey](textcache.Options[need]{Bytes: needsBytes})}
 }
 
 // needed returns the shards that a statement has needed before and that are here.
@@ -67,5 +65,9 @@ func (r *Reader) noteNeed(st *Statement, shards, refuted []ident.ShardID) {
 			now.others = append(now.others, s)
 		}
 	}
-	r.needs.known.Add(needKey{st.Namespace, st.Text}, now)
+	key := needKey{st.Namespace, st.Text}
+	if known, ok := r.needs.known.Get(key); !ok || known.own != now.own ||
+		!slices.Equal(known.others, now.others) {
+		r.needs.known.Put(st.Owner, key, now)
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"container/list"
 	"maps"
 	"reflect"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,8 +58,7 @@ const (
 // sweepInterval is the least time between two searches for unused entries.
 const sweepInterval = time.Minute
 
-// New returns an empty cache. It copies the strings in a key, including those in nested structs and
-// arrays, but nothing behind a pointer or an interface.
+// New returns an empty cache. It copies keys as [Copy] does.
 func New[K comparable, V any](opts Options[V]) *Cache[K, V] {
 	opts.MaxEntryBytes = min(cmp.Or(opts.MaxEntryBytes, opts.Bytes/16), opts.Bytes)
 	if opts.Size == nil {
@@ -132,7 +130,7 @@ func (c *Cache[K, V]) add(user ident.UserID, key K, bytes int, value V) bool {
 	}
 	c.makeRoom(bytes)
 	if e.share = c.shares[user]; e.share == nil {
-		e.share = &share{user: ident.UserID(strings.Clone(string(user)))}
+		e.share = &share{user: Copy(user)}
 		c.shares[e.share.user] = e.share
 		heap.Push(&c.largest, e.share)
 	}

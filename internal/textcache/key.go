@@ -5,6 +5,14 @@ import (
 	"strings"
 )
 
+// Copy returns v with its own copies of the strings in it, including those in nested structs and
+// arrays, but of nothing behind a pointer, slice or interface. Use it for an id or a name that
+// outlives the request that it may be a part of.
+func Copy[T any](v T) T {
+	visitStrings(reflect.ValueOf(&v).Elem(), func(s *string) { *s = strings.Clone(*s) })
+	return v
+}
+
 // copyKey returns a key that is equal to key but shares no string with it, and the memory of its
 // strings. If that exceeds limit, the key can't be cached and is not copied in full.
 func copyKey[K comparable](key K, limit int) (own K, bytes int) {

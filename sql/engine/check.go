@@ -29,6 +29,7 @@ type checkKey struct {
 type rowCondition struct {
 	holds  func(row []value.Value) (bool, error)
 	doubts []string
+	bytes  int
 }
 
 // CompileChecks reports whether the CHECK constraints of a table can be enforced: they must name
@@ -57,7 +58,7 @@ func (e *Engine) Violates(
 			if violation, err = e.compileCheck(ctx, t, c); err != nil {
 				return nil, err
 			}
-			e.checks.Put(key, violation, 1)
+			e.checks.Put("", key, violation)
 		}
 		if violated, err := violation.holds(vals); violated || err != nil {
 			return c, err
@@ -86,6 +87,7 @@ func (e *Engine) compileCheck(
 		}
 		violation.doubts = b.Doubts
 		violation.holds = x.newRowProgram(b, st.Tables[0].First()).condition([]*expr.Expr{condition})
+		violation.bytes = x.compiledBytes(b, violation, condition, x.Args)
 		return nil
 	})
 	if err != nil {

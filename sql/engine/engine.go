@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -57,13 +58,13 @@ type Engine struct {
 	limits  expr.Limits
 	without expr.Shortcuts // set only by tests
 
-	texts  *cache.Cache[string, *syntax.Text]
-	plans  *cache.Cache[planKey, []*plan]
+	texts  *textcache.Cache[string, *syntax.Text]
+	plans  *textcache.Cache[planKey, []*plan]
 	live   *cache.Cache[liveKey, *liveQuery]
-	checks *cache.Cache[checkKey, *rowCondition]
+	checks *textcache.Cache[checkKey, *rowCondition]
 
-	policies *cache.Cache[*ddl.Policy, *policyPlan]
-	formulas *cache.Cache[formulaKey, *formula]
+	policies *textcache.Cache[*ddl.Policy, *policyPlan]
+	formulas *textcache.Cache[formulaKey, *formula]
 
 	// These are nil until UseVectorIndexes.
 	vectors     *vector.Cache
@@ -72,12 +73,13 @@ type Engine struct {
 	hits, misses atomic.Int64
 }
 
-// The sizes of the caches, in estimated bytes, and for checks and policies in entries.
+// The sizes of the caches.
 const (
 	textCacheBytes = 8 << 20
 	planCacheBytes = 32 << 20
-	maxChecks      = 4096
-	maxPolicies    = 1024
+	// Checks, formulas and policies each have so many bytes. One of them may take half, because
+	// it would otherwise be compiled again for each row.
+	definitionCacheBytes = 16 << 20
 )
 
 // New returns an Engine.
@@ -85,13 +87,19 @@ func New(opts Options) *Engine {
 	opts = opts.withDefaults()
 	return &Engine{opts: opts,
 		limits: expr.Limits{Memory: opts.MaxMemoryBytes, String: opts.MaxStringBytes},
-		texts:  cache.New[string, *syntax.Text](textCacheBytes),
-		plans:  cache.New[planKey, []*plan](planCacheBytes),
+		texts:  textcache.New[string](textcache.Options[*syntax.Text]{Bytes: textCacheBytes}),
+		plans: textcache.New[planKey](textcache.Options[[]*plan]{Bytes: planCacheBytes,
+			MaxEntryBytes: (maxVariants + 2) * maxCachedPlan, Size: variantsBytes}),
 		live:   cache.New[liveKey, *liveQuery](opts.MaxLiveQueries),
-		checks: cache.New[checkKey, *rowCondition](maxChecks),
+		checks: newDefinitionCache[checkKey](func(c *rowCondition) int { return c.bytes }),
 
-		formulas: cache.New[formulaKey, *formula](maxChecks),
-		policies: cache.New[*ddl.Policy, *policyPlan](maxPolicies)}
+		formulas: newDefinitionCache[formulaKey](func(f *formula) int { return f.bytes }),
+		policies: newDefinitionCache[*ddl.Policy](func(p *policyPlan) int { return p.bytes })}
+}
+
+func newDefinitionCache[K comparable, V any](size func(V) int) *textcache.Cache[K, V] {
+	return textcache.New[K](textcache.Options[V]{Bytes: definitionCacheBytes,
+		MaxEntryBytes: definitionCacheBytes / 2, Size: size})
 }
 
 // Run executes one query, write, SHOW CHANGES or UNDO CHANGES. The rows of a result are read from

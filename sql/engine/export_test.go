@@ -10,3 +10,6 @@ func NewWithout(s expr.Shortcuts) *Engine {
 	e.without = s
 	return e
 }
+
+// CachedBytes returns the memory that the cached texts and plans count for.
+func (e *Engine) CachedBytes() int { return e.texts.Bytes() + e.plans.Bytes() }

@@ -26,6 +26,7 @@ type formulaKey struct {
 type formula struct {
 	bound   *expr.Expr
 	doubts  []string
+	bytes   int
 	program *rowProgram
 	ofRow   func(dst, row []value.Value) ([]value.Value, error) // for a generated column
 	eval    expr.Eval                                           // for a default
@@ -104,7 +105,7 @@ func (e *Engine) formula(ctx context.Context, t *ddl.Table, position int) (*form
 	}
 	f, err := e.compileFormula(ctx, t, position)
 	if err == nil {
-		e.formulas.Put(key, f, 1)
+		e.formulas.Put("", key, f)
 	}
 	return f, err
 }
@@ -140,11 +141,12 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 		}
 		f.bound, f.doubts, f.program = bound, b.Doubts, x.newRowProgram(b, st.Tables[0].First())
 		if c.Generated == nil {
-			f.eval = f.program.compiler.Compile(bound)
-			return checkDefault(bound, st)
+			f.eval, err = f.program.compiler.Compile(bound), checkDefault(bound, st)
+		} else {
+			f.ofRow, err = f.program.projection([]*expr.Expr{bound}), checkGenerated(bound, st, position)
 		}
-		f.ofRow = f.program.projection([]*expr.Expr{bound})
-		return checkGenerated(bound, st, position)
+		f.bytes = x.compiledBytes(b, f)
+		return err
 	})
 	if err != nil {
 		cause := fault.From(err)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -27,7 +26,7 @@ type plan struct {
 	guards    expr.Guards
 	layout    expr.Layout
 	indexes   []run.IndexUse
-	bytes     int
+	bytes     int // see compiledBytes; 0 unless the plan is cached
 	redacted  *run.RedactedPlan
 
 	query   *run.Query
@@ -56,40 +55,37 @@ type planKey struct {
 const (
 	// maxVariants bounds the plans for one shape, which differ in their guards.
 	maxVariants = 8
-	// maxCachedPlan bounds the estimated memory of a cached plan, so that one user's large
-	// statements can't push out everybody's plans.
+	// maxCachedPlan bounds the memory of a cached plan.
 	maxCachedPlan = 512 << 10
 	// maxCachedText bounds the length of a cached text.
 	maxCachedText = 4 << 10
-	// Estimates of what parsing takes.
+	// bytesPerToken estimates the memory for parsing.
 	bytesPerToken = 200
-	bytesPerByte  = 8
 )
 
-// scan tokenizes the statement. Texts with parameters are cached, since they are sent again.
+// scan tokenizes the statement.
 func (x *execution) scan(sql string) (err error) {
 	var variables map[string]value.Value
 	var collations map[string]string
 	if x.Env.MySQL != nil {
 		variables, collations = x.Env.MySQL.Variables, x.Env.MySQL.VariableCollations
 	}
-	cacheable := len(x.Env.Params) > 0 && len(sql) <= maxCachedText && variables == nil
-	if cacheable {
-		x.text, _ = x.engine.texts.Get(sql)
+	if x.cachesText(sql) {
+		x.text, err = x.engine.texts.Load(x.Env.Caller, sql, syntax.Scan)
+	} else {
+		x.text, err = syntax.ScanWithVariables(sql, variables, collations)
 	}
-	if x.text == nil {
-		if cacheable {
-			sql = strings.Clone(sql)
-		}
-		if x.text, err = syntax.ScanWithVariables(sql, variables, collations); err != nil {
-			return err
-		}
-		if cacheable {
-			x.engine.texts.Put(sql, x.text, bytesPerByte*len(sql)+bytesPerToken)
-		}
+	if err != nil {
+		return err
 	}
 	x.Args, err = x.text.Args(asPlainText(x.Env.Params))
 	return err
+}
+
+// cachesText reports whether scan uses the cache. Texts with parameters are sent again.
+func (x *execution) cachesText(sql string) bool {
+	return len(x.Env.Params) > 0 && len(sql) <= maxCachedText &&
+		(x.Env.MySQL == nil || x.Env.MySQL.Variables == nil)
 }
 
 // asPlainText returns params with ids as ordinary text. The binder has put the difference into
@@ -151,17 +147,43 @@ func (x *execution) prepare(sql string) error {
 		}
 	}
 	e.misses.Add(1)
-	if _, err := x.compile(false); err != nil || x.lacksIndex || x.plan.bytes > maxCachedPlan {
-		return cmp.Or(err, x.Err())
+	if cacheable, err := x.compileForCache(sql); !cacheable {
+		return err
 	}
 	variants = slices.DeleteFunc(slices.Clone(variants[:min(len(variants), maxVariants-1)]), stale)
-	variants = slices.Insert(variants, 0, x.plan)
-	size := 0
-	for _, p := range variants {
-		size += p.bytes
-	}
-	e.plans.Put(key, variants, size)
+	e.plans.Put(x.Env.Caller, key, slices.Insert(variants, 0, x.plan))
 	return nil
+}
+
+// compileForCache makes a new plan that refers to nothing of the request, and reports whether it
+// may be cached.
+func (x *execution) compileForCache(sql string) (bool, error) {
+	if len(sql) > maxCachedPlan {
+		_, err := x.compile(false)
+		return false, err
+	}
+	if !x.cachesText(sql) { // names in the plan point into the text
+		if err := x.scan(strings.Clone(sql)); err != nil {
+			return false, err
+		}
+		x.addPartArgs()
+	}
+	b, st, err := x.bind()
+	if err != nil {
+		return false, err
+	}
+	if x.compileBound(b, st, false); x.Err() != nil || x.lacksIndex || x.Used() > maxCachedPlan {
+		return false, x.Err()
+	}
+	x.plan.bytes = x.compiledBytes(b, x.plan) + run.MaxRedactedPlan
+	return x.plan.bytes <= maxCachedPlan, nil
+}
+
+func variantsBytes(variants []*plan) (bytes int) {
+	for _, p := range variants {
+		bytes += p.bytes
+	}
+	return bytes
 }
 
 // isCurrent reports whether the catalogue has the definitions that a statement was bound to.
@@ -271,6 +293,12 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 	if err != nil {
 		return nil, err
 	}
+	c := x.compileBound(b, st, analyze)
+	return c, x.Err()
+}
+
+// compileBound makes a new plan for a statement that b has bound, and reports errors to x.
+func (x *execution) compileBound(b *expr.Builder, st *rel.Statement, analyze bool) *run.Compiler {
 	for i := range x.Sources {
 		if s := &x.Sources[i]; s.Remote() {
 			s.Table.Remote, x.lacksIndex = true, true
@@ -305,7 +333,7 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 			p.asOf = append(append(p.asOf, make([]expr.Eval, t.Number-len(p.asOf))...), c.Compile(t.AsOf))
 		}
 	}
-	p.guards, p.layout, p.indexes, p.bytes = b.Guards, c.Layout, c.Indexes, int(x.Used())
+	p.guards, p.layout, p.indexes = b.Guards, c.Layout, c.Indexes
 	x.plan = p
-	return c, x.Err()
+	return c
 }

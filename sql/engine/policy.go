@@ -34,6 +34,7 @@ type policyPlan struct {
 	test    expr.Test
 	layout  expr.Layout
 	indexes []run.IndexUse
+	bytes   int
 }
 
 // policyExecution evaluates one policy for the rows of one statement.
@@ -94,9 +95,10 @@ func (x *policyExecution) prepare() error {
 	}
 	c := run.NewCompiler(b, run.Options{Options: opt.Options{Usable: usable}})
 	test := c.Test(bound.Condition)
-	x.compiled = &policyPlan{bound, x.text, x.Args, test, c.Layout, c.Indexes}
+	x.compiled = &policyPlan{bound, x.text, x.Args, test, c.Layout, c.Indexes, 0}
 	if x.Err() == nil && !x.lacksIndex {
-		x.engine.policies.Put(x.policy, x.compiled, 1)
+		x.compiled.bytes = x.compiledBytes(b, x.compiled)
+		x.engine.policies.Put("", x.policy, x.compiled)
 	}
 	return x.Err()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -27,8 +28,9 @@ type rowProgram struct {
 // start at first. It keeps nothing of the environment but who the user is.
 func (x *execution) newRowProgram(b *expr.Builder, first int) *rowProgram {
 	p := &rowProgram{engine: x.engine, first: first, args: slices.Clone(x.Args),
-		env: result.Env{Caller: x.Env.Caller, User: x.Env.User, Role: x.Env.Role,
-			JSONParams: x.Env.JSONParams}}
+		env: result.Env{Caller: textcache.Copy(x.Env.Caller), User: textcache.Copy(x.Env.User),
+			Role: x.Env.Role, JSONParams: x.Env.JSONParams}}
+	b.Track(&p.compiler)
 	p.compiler.Layout.Regs = b.NumRegs()
 	return p
 }

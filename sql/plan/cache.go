@@ -9,15 +9,16 @@ import (
 	"context"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/engine"
-	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 // Options configure New. The zero value takes all defaults.
 type Options struct {
-	// MaxPlans bounds the number of parsed texts that are cached. Default 8192.
+	// MaxPlans bounds the number of parsed texts that are cached, which take at most 16 MiB.
+	// Default 8192.
 	MaxPlans int
 	// Limits are those of Parse.
 	Limits dialect.Limits
@@ -26,20 +27,29 @@ type Options struct {
 // Cache caches parsed texts. It is safe for concurrent use.
 type Cache struct {
 	limits dialect.Limits
-	parsed *cache.Cache[string, []dialect.Statement]
+	parsed *textcache.Cache[parseKey, []dialect.Statement]
 	engine *engine.Engine
-
-	parsedMySQL *cache.Cache[string, []dialect.Statement]
 }
+
+type parseKey struct {
+	text  string
+	mysql bool
+}
+
+// The memory of all cached parses, and of a single one.
+const (
+	parsedBytes    = 16 << 20
+	maxParsedBytes = 32 << 10
+)
 
 // New returns an empty Cache.
 func New(opts Options) *Cache {
 	if opts.MaxPlans <= 0 {
 		opts.MaxPlans = 8192
 	}
-	return &Cache{limits: opts.Limits, parsed: cache.New[string, []dialect.Statement](opts.MaxPlans),
-		engine:      engine.New(engine.Options{}),
-		parsedMySQL: cache.New[string, []dialect.Statement](opts.MaxPlans)}
+	return &Cache{limits: opts.Limits, engine: engine.New(engine.Options{}),
+		parsed: textcache.New[parseKey](textcache.Options[[]dialect.Statement]{
+			Bytes: parsedBytes, MaxEntryBytes: maxParsedBytes, MaxEntries: opts.MaxPlans})}
 }
 
 // maxText bounds the length of a cached text, in bytes.
@@ -51,15 +61,14 @@ func (c *Cache) Parse(text string) ([]dialect.Statement, error) {
 	if len(text) > maxText || !strings.ContainsAny(text, "?$") {
 		return dialect.Parse(text, c.limits)
 	}
-	if list, ok := c.parsed.Get(text); ok {
-		return list, nil
+	return c.parsed.Load("", parseKey{text: text}, c.parse)
+}
+
+func (c *Cache) parse(key parseKey) ([]dialect.Statement, error) {
+	if key.mysql {
+		return dialect.ParseMySQL(key.text, c.limits)
 	}
-	text = strings.Clone(text)
-	list, err := dialect.Parse(text, c.limits)
-	if err == nil {
-		c.parsed.Put(text, list, 1)
-	}
-	return list, err
+	return dialect.Parse(key.text, c.limits)
 }
 
 // Figures are the metrics of a plan cache.
@@ -78,7 +87,6 @@ func (c *Cache) Figures() (f Figures) {
 // Clear empties the cache, and returns the number of statements that had a plan.
 func (c *Cache) Clear() int {
 	c.parsed.Clear()
-	c.parsedMySQL.Clear()
 	return c.engine.ClearPlans()
 }
 

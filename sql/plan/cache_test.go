@@ -2,9 +2,12 @@ package plan_test
 
 import (
 	"fmt"
+	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -51,4 +54,27 @@ func TestCache_PassesStatementsToTheEngine(t *testing.T) {
 	if steps, err := c.Explain(t.Context(), &dialect.Statement{Text: "SELECT 1"}, env); err != nil || len(steps) == 0 {
 		t.Errorf("Explain: %v, %v", steps, err)
 	}
+}
+
+func TestCache_ParsesAreBoundedInBytes(t *testing.T) {
+	c := plan.New(plan.Options{})
+	var columns strings.Builder
+	for i := range 20 {
+		fmt.Fprintf(&columns, "c%d INT, ", i)
+	}
+	held := testkit.HeapGrowth(func() {
+		for i := range 2500 {
+			request := fmt.Sprintf("CREATE TABLE t%d (%s id TEXT PRIMARY KEY DEFAULT '?')", i, &columns)
+			text := (request + strings.Repeat(" ", 20_000))[:len(request)]
+			for _, parse := range []func(string) ([]dialect.Statement, error){c.Parse, c.ParseMySQL} {
+				if _, err := parse(text); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	})
+	if held > 16<<20 || held < 4<<20 {
+		t.Errorf("the cache of 16 MiB holds %d bytes", held)
+	}
+	runtime.KeepAlive(c)
 }

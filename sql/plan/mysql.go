@@ -12,15 +12,7 @@ func (c *Cache) ParseMySQL(text string) ([]dialect.Statement, error) {
 	if len(text) > maxText || !strings.Contains(text, "?") && !isTransactionControl(text) {
 		return dialect.ParseMySQL(text, c.limits)
 	}
-	if list, ok := c.parsedMySQL.Get(text); ok {
-		return list, nil
-	}
-	text = strings.Clone(text)
-	list, err := dialect.ParseMySQL(text, c.limits)
-	if err == nil {
-		c.parsedMySQL.Put(text, list, 1)
-	}
-	return list, err
+	return c.parsed.Load("", parseKey{text: text, mysql: true}, c.parse)
 }
 
 func isTransactionControl(text string) bool {

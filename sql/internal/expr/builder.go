@@ -30,6 +30,9 @@ type Builder struct {
 	regs    int
 	hashes  map[*Expr]uint64 // the results of Hash
 	letRegs map[int]bool     // of the OpLet that it has visited
+
+	captured  int         // bytes of the values that closures may hold
+	compilers []*Compiler // see Track
 }
 
 // Guards lists what a plan assumes about the arguments of its statement.
@@ -104,14 +107,39 @@ func (b *Builder) Guard(check func(args []value.Value) bool) {
 
 // Pin makes the plan valid only while an argument has its current value, and returns it.
 func (b *Builder) Pin(index int) value.Value {
-	v := b.Args[index]
-	if v.Kind().Form() == value.FormString { // don't retain the statement's text
-		v = value.NewString(v.Kind(), strings.Clone(v.Str()))
-	}
+	v := copyOf(b.Args[index])
 	b.Grow(len(v.Str()))
+	b.captured += valueBytes + len(v.Str())
 	b.Guard(func(args []value.Value) bool { return args[index] == v })
 	return v
 }
+
+// copyOf returns v with its own string, so that it does not retain a request.
+func copyOf(v value.Value) value.Value {
+	if v.Kind().Form() == value.FormString {
+		return value.NewString(v.Kind(), strings.Clone(v.Str()))
+	}
+	return v
+}
+
+// Track makes ClosureBytes include what c compiles, and the arguments that are kept with it.
+func (b *Builder) Track(c *Compiler) {
+	b.compilers = append(b.compilers, c)
+	b.captured += valueBytes * len(b.Args)
+}
+
+// ClosureBytes estimates the memory of the compiled code and of the constants that it holds, which
+// can't be measured by following the expressions.
+func (b *Builder) ClosureBytes() int {
+	bytes := b.captured
+	for _, c := range b.compilers {
+		bytes += c.Bytes
+	}
+	return bytes
+}
+
+// bytesPerConstantByte allows for the parsed form of a constant, such as a date format.
+const bytesPerConstantByte = 32
 
 // Constant returns the value of an expression that consists only of literals and parameters,
 // and pins them. Use it only where the value decides a type or the plan, because each other
@@ -136,7 +164,8 @@ func (b *Builder) Constant(e *Expr) (v value.Value, ok bool) {
 	eval := c.Compile(e)
 	f := &Frame{Args: b.Args, Env: b.Env, Ctx: b.Ctx, Limits: b.Limits}
 	f.Allocate(c.Layout)
-	v = eval(f)
+	v = copyOf(eval(f))
+	b.captured += bytesPerConstantByte * len(v.Str())
 	b.Fail(f.Err())
 	return v, f.Err() == nil
 }

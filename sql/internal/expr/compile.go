@@ -19,9 +19,14 @@ type Compiler struct {
 	Layout Layout
 	// Subquery compiles OpExists, OpScalar and OpAny.
 	Subquery func(e *Expr) Eval
+	// Bytes estimates the memory of the compiled code.
+	Bytes int
 
 	inConstant bool
 }
+
+// closureBytes is the usual size of the closure for an expression.
+const closureBytes = 64
 
 // NewRegs allocates n consecutive registers and returns the first.
 func (c *Compiler) NewRegs(n int) int {
@@ -46,6 +51,7 @@ func (c *Compiler) CompileAll(list []*Expr) []Eval {
 
 // Compile compiles an expression.
 func (c *Compiler) Compile(e *Expr) Eval {
+	c.Bytes += closureBytes
 	index := e.Index
 	switch {
 	case e.Op == OpColumn:

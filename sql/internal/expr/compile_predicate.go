@@ -31,6 +31,7 @@ func (c *Compiler) TestAll(conditions []*Expr) Test {
 
 // Test compiles a boolean for a context in which NULL counts as false.
 func (c *Compiler) Test(e *Expr) Test {
+	c.Bytes += closureBytes
 	switch {
 	case e.IsConstant():
 	case e.Op == OpAnd:

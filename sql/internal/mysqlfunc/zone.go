@@ -2,22 +2,20 @@ package mysqlfunc
 
 import (
 	"strings"
-	"sync"
 	"time"
 	_ "time/tzdata" // the machine may have no time zone database
 
 	"github.com/kalamdb/kalamdb-go/commons/timetext"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 // zones caches the results of loadZone, including nil for unknown names, because loading a zone
 // reads and parses a file.
-var zones struct {
-	sync.RWMutex
-	byName map[string]*time.Location
-}
+var zones = textcache.New[string](textcache.Options[*time.Location]{Bytes: 4 << 20,
+	Size: func(*time.Location) int { return zoneBytes }})
 
 const (
-	maxZones    = 1024 // more than the time zone database has
+	zoneBytes   = 5 << 10 // of a zone with a long history
 	maxZoneName = 64
 )
 
@@ -32,19 +30,9 @@ func zone(name string) (*time.Location, bool) {
 	case name == "", len(name) > maxZoneName, strings.EqualFold(name, "local"):
 		return nil, false
 	}
-	zones.RLock()
-	l, cached := zones.byName[name]
-	zones.RUnlock()
-	if !cached {
-		name = strings.Clone(name) // it may be part of a much larger string
-		l = loadZone(name)
-		zones.Lock()
-		defer zones.Unlock()
-		if zones.byName == nil || len(zones.byName) >= maxZones {
-			zones.byName = make(map[string]*time.Location)
-		}
-		zones.byName[name] = l
-	}
+	l, _ := zones.Load("", name, func(name string) (*time.Location, error) {
+		return loadZone(name), nil
+	})
 	return l, l != nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 // Limits on the size of a regular expression.
@@ -40,43 +41,17 @@ type Regexp struct {
 }
 
 // cache holds small compiled expressions, because a query may name one in every row.
-var cache struct {
-	sync.RWMutex
-	entries map[cacheKey]*Regexp
-}
+var cache = textcache.New[cacheKey](textcache.Options[*Regexp]{Bytes: 4 << 20})
 
 type cacheKey struct{ pattern, matchType string }
-
-// Limits on the cache and on what it holds.
-const (
-	maxCached             = 128
-	maxCachedBytes        = 1 << 10
-	maxCachedInstructions = 256
-	maxCachedClassCost    = 32
-)
 
 // CompileRegexp compiles a regular expression. The letters in matchType are those of MySQL:
 // i ignores case and c does not, m makes ^ and $ match at line breaks, n makes . match a line
 // break, and u has no effect. Errors have the code fault.InvalidSQL.
 func CompileRegexp(pattern, matchType string) (*Regexp, error) {
-	cache.RLock()
-	re := cache.entries[cacheKey{pattern, matchType}]
-	cache.RUnlock()
-	if re != nil {
-		return re, nil
-	}
-	re, err := compile(pattern, matchType)
-	if err != nil || len(pattern)+len(matchType) > maxCachedBytes ||
-		re.classCost > maxCachedClassCost || len(re.prog.Inst) > maxCachedInstructions {
-		return re, err
-	}
-	cache.Lock()
-	defer cache.Unlock()
-	if cache.entries == nil || len(cache.entries) >= maxCached {
-		cache.entries = make(map[cacheKey]*Regexp)
-	}
-	cache.entries[cacheKey{strings.Clone(pattern), strings.Clone(matchType)}] = re
-	return re, nil
+	return cache.Load("", cacheKey{pattern, matchType}, func(key cacheKey) (*Regexp, error) {
+		return compile(key.pattern, key.matchType)
+	})
 }
 
 func compile(pattern, matchType string) (*Regexp, error) {

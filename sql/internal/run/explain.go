@@ -49,7 +49,7 @@ func (e *explainer) add(step result.Step, depth int) {
 }
 
 func (e *explainer) node(n *rel.Node, depth int) {
-	if !e.x.Tick() || e.redacted && e.bytes > maxRedactedPlan {
+	if !e.x.Tick() || e.redacted && e.bytes > MaxRedactedPlan {
 		return
 	}
 	var step result.Step

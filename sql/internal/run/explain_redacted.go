@@ -9,8 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 )
 
-// maxRedactedPlan bounds the text of a RedactedPlan, in bytes.
-const maxRedactedPlan = 4000
+// MaxRedactedPlan bounds the text of a RedactedPlan, in bytes.
+const MaxRedactedPlan = 4000
 
 // RedactedPlan is a plan as EXPLAIN shows it, but with ? for each value, so that statistics may
 // store it. They can't explain a statement later instead, because its text without values often
@@ -54,7 +54,7 @@ func (p *RedactedPlan) String() string {
 		for _, step := range e.explain(p.root, p.statement.Exprs()) {
 			lines = append(lines, strings.Repeat("  ", step.Depth)+step.Text)
 		}
-		p.text = fault.Excerpt(strings.Join(lines, "\n"), maxRedactedPlan)
+		p.text = fault.Excerpt(strings.Join(lines, "\n"), MaxRedactedPlan)
 	})
 	return p.text
 }

@@ -128,6 +128,7 @@ func NewCompiler(b *expr.Builder, opts Options) *Compiler {
 		subqueries: make(map[*expr.Subquery]*subquery), ctes: make(map[*rel.CTE]*cte),
 		scans: make(map[*rel.Node]*scan.Spec)}
 	c.Layout.Regs, c.Subquery = b.NumRegs(), c.subqueryExpr
+	b.Track(&c.Compiler)
 	return c
 }
 
@@ -151,6 +152,7 @@ func (c *Compiler) node(n *rel.Node) factory {
 	if c.frame.Err() != nil {
 		return nil
 	}
+	c.Bytes += rel.NodeBytes(n) // an operator's closure holds about as much as its node
 	create := c.operator(n, inputs)
 	if c.opts.Analyze {
 		create = measured(n, create)

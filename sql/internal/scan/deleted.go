@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -20,15 +20,14 @@ import (
 // since, which costs as much as those changes. It is safe for concurrent use.
 type DeletedRuns struct {
 	applied func(*store.View, ident.ShardID) (clock.Seq, error)
-	runs    *cache.Cache[runKey, deletedRun]
+	runs    *textcache.Cache[runKey, deletedRun]
 }
 
 const (
 	// minDeletedRun is how many deleted rows in a row a scan reads before it asks for their run.
 	minDeletedRun = 128
-	// deletedRunsBytes bounds the memory of all runs, each of which takes runOverhead and its keys.
+	// deletedRunsBytes bounds the memory of all runs.
 	deletedRunsBytes = 4 << 20
-	runOverhead      = 256
 )
 
 // runKey identifies a run by the key at which a scan has asked for it. TRUNCATE, a rewrite and a
@@ -51,7 +50,8 @@ type deletedRun struct {
 // NewDeletedRuns returns an empty cache. applied returns the seq up to which a view has the changes
 // of a shard.
 func NewDeletedRuns(applied func(*store.View, ident.ShardID) (clock.Seq, error)) *DeletedRuns {
-	return &DeletedRuns{applied, cache.New[runKey, deletedRun](deletedRunsBytes)}
+	return &DeletedRuns{applied,
+		textcache.New[runKey](textcache.Options[deletedRun]{Bytes: deletedRunsBytes})}
 }
 
 // Clear forgets all runs.
@@ -83,7 +83,7 @@ func (c *Cursor) skipDeleted() error {
 		return err
 	}
 	if !ok || known.seq <= seq {
-		d.runs.Put(key, run, runOverhead+len(key.start)+len(run.bound))
+		d.runs.Put(f.Env.Caller, key, run)
 	}
 	c.rows.Seek(c.afterRun(&run))
 	return nil
