@@ -24,11 +24,21 @@ func (r *restoring) restrictCopies(tables []*ddl.Table) {
 	}
 	var names []string
 	for _, t := range tables {
+		if t.Kind == ddl.StreamTable { // its copy is empty
+			continue
+		}
 		present, ok := r.Catalog.Snapshot().TableByID(t.ID) // it may have been renamed
 		if !ok || !r.own || present.State != ddl.Ready {
 			present = cmp.Or(r.tableNamed(n.Name, t.Name), t)
 		}
-		if restrict(t, present, n.Strict || present.Kind != t.Kind) {
+		before := *t
+		changed := restrict(t, present, n.Strict || present.Kind != t.Kind)
+		for _, g := range ddl.Grantees() { // those who can't read the copy can't change it either
+			if before.Grant(g, ddl.SelectPrivilege).Allowed && !t.Grant(g, ddl.SelectPrivilege).Allowed {
+				revokeAll(t, g)
+			}
+		}
+		if changed {
 			names = append(names, t.FullName())
 		}
 	}
@@ -36,7 +46,8 @@ func (r *restoring) restrictCopies(tables []*ddl.Table) {
 		"has too, is STRICT or is now of another type", names)
 }
 
-// restrict removes the readers of t that present lacks, or all users, and reports whether it did.
+// restrict removes the rights on t that present lacks, or those of all users, and reports whether
+// it did.
 func restrict(t, present *ddl.Table, all bool) bool {
 	before := *t
 	if t.Kind == ddl.SharedTable {
@@ -46,29 +57,70 @@ func restrict(t, present *ddl.Table, all bool) bool {
 			t.Access = ddl.Restricted
 		}
 	}
-	if t.Kind == ddl.UserTable {
+	if t.PerUser() {
 		if all || present.Readers == ddl.NoReaders {
 			t.Readers = ddl.NoReaders
 		}
 		for _, g := range ddl.Grantees() {
-			if all || t.Grant(g, ddl.SelectPrivilege).Allowed &&
-				!present.Grant(g, ddl.SelectPrivilege).Allowed {
+			if all {
 				revokeAll(t, g)
+				continue
+			}
+			for _, p := range ddl.Privileges() {
+				narrowGrant(t, present, g, p)
 			}
 		}
 	}
 	return t.Access != before.Access || t.Readers != before.Readers || t.Rules != before.Rules
 }
 
+// narrowGrant leaves a grantee a privilege only on the columns of t where present allows it too.
+func narrowGrant(t, present *ddl.Table, g ddl.Grantee, p ddl.Privilege) {
+	old, limit := t.Grant(g, p), present.Grant(g, p)
+	next := ddl.Grant{Grantee: g, Privilege: p, Allowed: old.Allowed && limit.Allowed}
+	for i := range t.Columns {
+		c, allowed := &t.Columns[i], limit.Allowed
+		if now := counterpart(c, t, present); now != nil {
+			allowed = limit.Covers(now.ID)
+		}
+		if (allowed && old.Covers(c.ID)) != next.Allowed {
+			next.Except = append(next.Except, c.ID)
+		}
+	}
+	slices.Sort(next.Except)
+	if next.Allowed != old.Allowed || !slices.Equal(next.Except, old.Except) {
+		setGrant(t, next)
+	}
+}
+
+// counterpart returns the column of other that corresponds to column c of t, or nil. Ids follow a
+// renamed column, but mean nothing in a table that was created again.
+func counterpart(c *ddl.Column, t, other *ddl.Table) *ddl.Column {
+	i := slices.IndexFunc(other.Columns, func(o ddl.Column) bool { return o.ID == c.ID })
+	if i < 0 || !t.Created.Equal(other.Created) {
+		i = other.Column(c.Name)
+	}
+	if i < 0 {
+		return nil
+	}
+	return &other.Columns[i]
+}
+
+// setGrant gives t new rules with a grant. Like ddl.Alter, it doesn't store a default.
+func setGrant(t *ddl.Table, grant ddl.Grant) {
+	t.Rules = new(*cmp.Or(t.Rules, new(ddl.Rules)))
+	t.Rules.Grants = slices.DeleteFunc(slices.Clone(t.Rules.Grants), func(old ddl.Grant) bool {
+		return old.Grantee == grant.Grantee && old.Privilege == grant.Privilege
+	})
+	if len(grant.Except) > 0 || grant.Allowed != t.Grant(grant.Grantee, grant.Privilege).Allowed {
+		t.Rules.Grants = append(t.Rules.Grants, grant)
+	}
+}
+
 // revokeAll gives t new rules, in which a grantee has no privilege.
 func revokeAll(t *ddl.Table, g ddl.Grantee) {
-	t.Rules = new(*cmp.Or(t.Rules, new(ddl.Rules)))
-	t.Rules.Grants = slices.DeleteFunc(slices.Clone(t.Rules.Grants),
-		func(grant ddl.Grant) bool { return grant.Grantee == g })
 	for _, p := range ddl.Privileges() {
-		if t.Grant(g, p).Allowed {
-			t.Rules.Grants = append(t.Rules.Grants, ddl.Grant{Grantee: g, Privilege: p})
-		}
+		setGrant(t, ddl.Grant{Grantee: g, Privilege: p})
 	}
 }
 

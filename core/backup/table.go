@@ -230,13 +230,16 @@ func (r *restoring) adoptTable(ctx context.Context, m *tableMoment, was *ddl.Tab
 		return err
 	}
 	r.markCopies(is)
-	adoption := &schema.Adoption{Tables: is,
+	replaced := false
+	adoption := &schema.Adoption{Tables: is, Inherit: r.keepRestrictions,
 		MayReplace: func(ctx context.Context, present *ddl.Table) error {
 			if err := m.mayReplace(ctx, present); err != nil {
 				return err
 			}
 			r.notef("it replaces the empty table and its history, so AS OF no longer shows the " +
-				"changes since then; it has the columns, indexes and rules of that time")
+				"changes since then; it has the columns and indexes of that time, and no rights " +
+				"that were granted since")
+			replaced = true
 			return r.keepCounters(ctx, present, is[0])
 		},
 		Fill: func(ctx context.Context) error {
@@ -251,6 +254,9 @@ func (r *restoring) adoptTable(ctx context.Context, m *tableMoment, was *ddl.Tab
 		}}
 	if err := r.Adopt(ctx, adoption); err != nil {
 		return err
+	}
+	if !replaced && !r.isCopy() {
+		r.noteReturningRights(is[0])
 	}
 	r.noteUnchecked(adoption)
 	r.noteOmissions(is)

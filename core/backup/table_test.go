@@ -280,3 +280,85 @@ func TestRestoreTable_bringsTheHistory(t *testing.T) {
 	s.run(user("alice"), undoTurn)
 	s.wantCount("n.alice.t", 1)
 }
+
+func TestRestoreTable_keepsLaterRestrictions(t *testing.T) {
+	t.Parallel()
+	const (
+		create   = "CREATE TABLE chat.wallet (id INT PRIMARY KEY, credits INT, note TEXT, who TEXT); "
+		truncate = "TRUNCATE chat.wallet; "
+		restore  = "RESTORE TABLE chat.wallet FROM STORAGE safe"
+		setNote  = "UPDATE chat.wallet SET note = 'x'"
+		cheat    = "UPDATE chat.wallet SET credits = 999"
+	)
+	for name, c := range map[string]struct{ before, since, denied, allowed, says string }{
+		"a privilege": {since: truncate + "REVOKE UPDATE ON chat.wallet FROM user",
+			denied: cheat, allowed: "DELETE FROM chat.wallet", says: "revoked rights"},
+		"reading": {since: truncate + "REVOKE SELECT ON chat.wallet FROM user",
+			denied: "SELECT * FROM chat.wallet", allowed: "INSERT INTO chat.wallet (id) VALUES (2)"},
+		"a renamed column": {since: truncate + `ALTER TABLE chat.wallet RENAME COLUMN credits TO coins;
+			REVOKE UPDATE (coins) ON chat.wallet FROM user`, denied: cheat, allowed: setNote},
+		"a column of a new table": {since: `DROP TABLE chat.wallet;
+			CREATE TABLE chat.wallet (id INT PRIMARY KEY, note TEXT, credits INT);
+			REVOKE UPDATE ON chat.wallet FROM user; GRANT UPDATE (note) ON chat.wallet TO user`,
+			denied: cheat, allowed: setNote},
+		"a revocation of that time": {before: "REVOKE UPDATE (credits) ON chat.wallet FROM user;",
+			since: truncate + "GRANT UPDATE ON chat.wallet TO user", denied: cheat, allowed: setNote},
+		"a new policy": {since: truncate + "CREATE POLICY low ON chat.wallet CHECK (credits < 10)",
+			denied: cheat, allowed: setNote, says: "policy low"},
+		"a changed policy": {before: "CREATE POLICY low ON chat.wallet CHECK (credits < 1000);",
+			since:  truncate + "CREATE OR REPLACE POLICY low ON chat.wallet CHECK (credits < 10)",
+			denied: cheat, allowed: setNote},
+		"READERS": {before: "ALTER TABLE chat.wallet SET (READERS = 'users');",
+			since:  truncate + "ALTER TABLE chat.wallet SET (READERS = '')",
+			denied: "SELECT * FROM chat.bob.wallet", allowed: setNote},
+		"OWNERS": {since: truncate + "ALTER TABLE chat.wallet SET (OWNERS = 'users')",
+			denied: "UPDATE chat.room.wallet SET note = 'x'", allowed: setNote, says: "OWNERS"},
+		"AUTHOR": {before: "ALTER GROUP 'room' ADD MEMBER 'bob' ROLE admin; ALTER GROUP 'room' SET MEMBER 'alice' ROLE writer;",
+			since:  truncate + "ALTER TABLE chat.wallet SET (AUTHOR = 'who'), ADD CONSTRAINT positive CHECK (credits > 0)",
+			denied: "UPDATE chat.room.wallet SET note = 'x'", allowed: setNote, says: "CHECK positive"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, t.TempDir(), engine.Options{})
+			s.schema()
+			s.run(root, create+c.before+`INSERT INTO chat.alice.wallet VALUES (1, 5, '', 'alice');
+				INSERT INTO chat.room.wallet VALUES (1, 5, '', 'bob')`)
+			s.job("BACKUP DATABASE TO STORAGE safe")
+			s.run(root, c.since)
+			s.wantJob(restore, "completed", c.says)
+			s.wantCount("chat.*.wallet", 2)
+			s.wantCode(user("alice"), fault.PermissionDenied, c.denied)
+			s.run(user("alice"), c.allowed)
+		})
+	}
+
+	t.Run("a restriction that needs a new column", func(t *testing.T) {
+		s := start(t, t.TempDir(), engine.Options{})
+		s.schema()
+		s.run(root, create+"INSERT INTO chat.alice.wallet (id) VALUES (1)")
+		s.job("BACKUP DATABASE TO STORAGE safe")
+		s.run(root, truncate+`ALTER TABLE chat.wallet ADD COLUMN sender TEXT, SET (AUTHOR = 'sender');
+			CREATE POLICY signed ON chat.wallet CHECK (sender IS NOT NULL)`)
+		s.wantJob(restore, "failed", "AUTHOR = 'sender'")
+		s.run(root, "ALTER TABLE chat.wallet SET (AUTHOR = '')")
+		s.wantJob(restore, "failed", "policy signed")
+		s.run(root, "DROP POLICY signed ON chat.wallet")
+		s.job(restore)
+		s.wantCount("chat.*.wallet", 1)
+	})
+}
+
+func TestRestoreTable_namesTheRightsThatReturn(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), engine.Options{})
+	s.schema()
+	s.run(root, `ALTER TABLE chat.messages SET (OWNERS = 'users', READERS = 'users');
+		REVOKE INSERT, UPDATE (n) ON chat.messages FROM user;
+		INSERT INTO chat.alice.messages (id) VALUES (1); INSERT INTO chat.rooms VALUES (1, 'a')`)
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	s.run(root, "DROP TABLE chat.messages; TRUNCATE chat.rooms; ALTER TABLE chat.rooms SET (ACCESS = 'restricted')")
+	s.wantJob(restoreMessages, "completed", "READERS = 'users' and SELECT, UPDATE (except `n`), DELETE to user")
+	s.job("RESTORE TABLE chat.rooms FROM STORAGE safe")
+	s.wantCode(user("alice"), fault.TableNotFound, "SELECT * FROM chat.rooms")
+	s.run(root, "DROP TABLE chat.rooms")
+	s.wantJob("RESTORE TABLE chat.rooms FROM STORAGE safe", "completed", "ACCESS = 'restricted'")
+}

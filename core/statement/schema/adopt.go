@@ -29,6 +29,9 @@ type Adoption struct {
 	// MayReplace, if set, lets the only table take the place of one with its name, unless it returns
 	// an error for that one. Writes to that table wait during the call.
 	MayReplace func(context.Context, *ddl.Table) error
+	// Inherit, if set with MayReplace, returns the definition that t gets when it replaces present.
+	// It must not modify t, or change its columns.
+	Inherit func(t, present *ddl.Table) (*ddl.Table, error)
 	// BrokenPolicies is set by Adopt. It describes the policies of Tables that can't be evaluated.
 	BrokenPolicies []string
 }

@@ -72,6 +72,13 @@ func (s *steps) publishAdopted(ctx context.Context, a *Adoption, hidden *ddl.Tab
 		err = errors.Join(err, failed)
 	}()
 	replaced := []*ddl.Table{hidden}
+	if present != nil && a.Inherit != nil {
+		inherited, err := a.Inherit(next, present)
+		if err != nil {
+			return err
+		}
+		next, a.Tables[0].Rules = inherited, inherited.Rules // for BrokenPolicies
+	}
 	if present != nil {
 		if err := s.pauseToReplace(ctx, present, next); err != nil {
 			return err
