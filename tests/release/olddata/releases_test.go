@@ -57,6 +57,7 @@ var laterQuestions = map[string][]func(*server) string{
 	"45871678": {(*server).laterAnswers},
 	"d955520c": {(*server).laterAnswers, answersOf03},
 	"95c1744f": {(*server).laterAnswers, answersOf03, answersOf04},
+	"96d54b54": {(*server).laterAnswers, answersOf03, answersOf04, answersOf05},
 }
 
 // settings returns the environment variables with which a release's data was made.
@@ -109,7 +110,7 @@ func compare(t *testing.T, got, want string) {
 	}
 }
 
-// questions are asked as each of the two users, shared ones as root or as named.
+// questions are asked as each of the two users, and refusedWrites are tried as alice.
 var (
 	questions = []string{
 		"SELECT conversation, id, sender, content, sent_at, meta, edited, stars FROM chat.messages",
@@ -117,12 +118,10 @@ var (
 		"SELECT k,b,ti,si,i,bi,ubi,f,d,n,t,`by`,j,da,tm,dt,ts,u,e,em,uq FROM chat.every_type",
 		"SELECT COUNT(*), SUM(id) FROM chat.messages",
 	}
-	sharedQuestions = []struct{ as, sql string }{
-		{"", "SELECT id, name FROM chat.plans"},
-		{"", "SELECT room, who FROM chat.typing"},
-		{"alice", "INSERT INTO chat.every_type (k, uq) VALUES (9, 'one')"},        // the unique index
-		{"alice", "INSERT INTO chat.every_type (k, i) VALUES (9, -5000)"},         // the check
-		{"alice", "INSERT INTO chat.messages (conversation, id) VALUES ('a', 1)"}, // the key of a cold row
+	refusedWrites = []string{
+		"INSERT INTO chat.every_type (k, uq) VALUES (9, 'one')",        // the unique index
+		"INSERT INTO chat.every_type (k, i) VALUES (9, -5000)",         // the check
+		"INSERT INTO chat.messages (conversation, id) VALUES ('a', 1)", // the key of a cold row
 	}
 )
 
@@ -139,12 +138,10 @@ func (s *server) userAnswers(user string) string {
 func (s *server) answers() string {
 	var out strings.Builder
 	out.WriteString(s.userAnswers("alice") + s.userAnswers("carol"))
-	for _, q := range sharedQuestions {
-		var args []string
-		if q.as != "" {
-			args = []string{"--as", q.as}
-		}
-		out.WriteString(s.ask(q.sql, args...))
+	out.WriteString(s.ask("SELECT id, name FROM chat.plans"))
+	out.WriteString(s.askIfYounger(364, `{"room":7,"who":"alice"}`, "SELECT room, who FROM chat.typing"))
+	for _, sql := range refusedWrites {
+		out.WriteString(s.ask(sql, "--as", "alice"))
 	}
 	for line := range strings.Lines(s.ask("CHECK TABLE chat.messages")) {
 		if !strings.Contains(line, `"status":"ok"`) {

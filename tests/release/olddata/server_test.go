@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
@@ -79,6 +80,19 @@ func (s *server) shell(password string, args ...string) string {
 func (s *server) ask(sql string, flags ...string) string {
 	s.t.Helper()
 	return s.shell(blackbox.RootPassword, append(flags, "-c", sql)...)
+}
+
+// askIfYounger is ask for rows that expire. It returns the recorded line instead once the data
+// directory is that many days old.
+func (s *server) askIfYounger(days int, recorded, sql string) string {
+	s.t.Helper()
+	var label struct{ Created time.Time }
+	s.check(json.Unmarshal([]byte(s.saved("KALAMDB")), &label))
+	if time.Now().After(label.Created.AddDate(0, 0, days)) {
+		s.t.Logf("skipped, because its rows have expired: %s", sql)
+		return recorded + "\n"
+	}
+	return s.ask(sql)
 }
 
 // get returns the body of a GET request. group may be "".
