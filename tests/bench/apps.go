@@ -91,7 +91,7 @@ func (b *appsBench) measureRelease(
 	if err == nil { // on a server without the other loads' rows
 		err = r.runLoads(ctx, teamChat, 1, prefix, appLoad{"backup", (*appSite).backUpChat})
 	}
-	if err == nil && prefix == "apps_" { // 0.4 can't run the assistant's flows
+	if err == nil {
 		err = r.runLoads(ctx, assistantApp, 1, prefix, appLoad{"assistant", (*appSite).assistantAnswers})
 	}
 	if err != nil || len(r.inserts) == 0 {

@@ -64,9 +64,6 @@ func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
 		}
 		mocked := origin.ReplaceAllString(string(sql), "http://"+r.model.Host)
 		mocked = strings.ReplaceAll(mocked, "secret = ?", "secret = '"+modeltest.Secret+"'")
-		if r.binary == r.former { // 0.4 lacks STRICT, and a migration spells out its defaults
-			mocked = strictNamespace.ReplaceAllString(mocked, "CREATE NAMESPACE IF NOT EXISTS $1")
-		}
 		if err := s.asRoot(ctx, mocked); err != nil {
 			return s, fmt.Errorf("%s: %w", file, err)
 		}
@@ -74,10 +71,7 @@ func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
 	return s, err
 }
 
-var (
-	origin          = regexp.MustCompile(`https?://[^/']+`)
-	strictNamespace = regexp.MustCompile(`(?:CREATE|ALTER) NAMESPACE (\S+) STRICT`)
-)
+var origin = regexp.MustCompile(`https?://[^/']+`)
 
 func (s *appSite) asRoot(ctx context.Context, statements ...string) error {
 	_, err := s.env.Client("root", "").Ask(ctx, strings.Join(statements, ";\n"))

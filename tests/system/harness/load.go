@@ -3,19 +3,14 @@ package harness
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // FrequentFlushes returns settings with which rows move to the cold tier within seconds.
-func FrequentFlushes(s Scenario) []string {
-	env := []string{"KALAMDB_FLUSH_CHECK_INTERVAL=250ms", "KALAMDB_FLUSH_ROWS=200",
-		"KALAMDB_FLUSH_MIN_ROWS=5", "KALAMDB_FLUSH_COMPACT_SEGMENTS=3"}
-	if !slices.Contains(s.Faults, Release) { // the previous release lacks the setting
-		env = append(env, "KALAMDB_FLUSH_KEEP_ROWS=2")
-	}
-	return env
+func FrequentFlushes() []string {
+	return []string{"KALAMDB_FLUSH_CHECK_INTERVAL=250ms", "KALAMDB_FLUSH_ROWS=200",
+		"KALAMDB_FLUSH_MIN_ROWS=5", "KALAMDB_FLUSH_COMPACT_SEGMENTS=3", "KALAMDB_FLUSH_KEEP_ROWS=2"}
 }
 
 // Resend continues like Ask with a request for which Once has returned ErrUnknown.

@@ -35,9 +35,6 @@ func outageFaults() []Fault {
 func (s Scenario) HasOutage() bool { return s.Has(outageFaults()...) }
 
 func (s strike) causeOutage(ctx context.Context) error {
-	if err := s.upgrade(ctx); err != nil { // the previous release takes minutes to recover
-		return err
-	}
 	if err := s.operate(ctx, outage.Schema); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ const (
 )
 
 func settings(s harness.Scenario) []string {
-	env := harness.FrequentFlushes(s)
+	env := harness.FrequentFlushes()
 	// Other workloads may need more history.
 	if len(s.Workloads) == 1 || s.Has(harness.At(failpoint.RetainPurged)) {
 		env = append(env, fmt.Sprint("KALAMDB_LIVE_HISTORY_RETENTION=", harness.ClockJump/2))

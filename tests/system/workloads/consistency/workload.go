@@ -30,7 +30,7 @@ var Workload = harness.Workload{Name: "consistency", Settings: settings, Conflic
 	New: hooks}
 
 func settings(s harness.Scenario) []string {
-	return append(harness.FrequentFlushes(s), "KALAMDB_MYSQL_ENABLED=true")
+	return append(harness.FrequentFlushes(), "KALAMDB_MYSQL_ENABLED=true")
 }
 
 func conflict(s harness.Scenario) string {

@@ -22,19 +22,14 @@ func generate(root *actor) script {
 		"(INSERT INTO notes VALUES (word, CURRENT_USER()) RETURNING token)")
 	root.exec("GRANT EXECUTE ON PROCEDURE @.note TO writer")
 	root.exec("CREATE MODEL @_chat WITH (api = 'openai', url = '%s/v1', name = 'n')", origin)
-	decided, lookedUp := approvals(root), script{during: func() {}, after: func() {}}
-	imported := lookedUp
-	var parts, hasParts string // the previous release has no parts, flows as tools or import marks
-	if root.env.Upgraded() {
-		lookedUp, imported, parts = flowTools(root, origin), importedAnswers(root), "PARTS parts"
-		hasParts = " AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token " +
-			"AND parts->>'$[4].text' = CONCAT('I noted ', token)"
-	}
-	root.exec("CREATE FLOW @.answer ON INSERT OF @.asks DO (STEP a GENERATE USING @_chat "+
-		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) INTO asks.answer "+
-		"%s WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, "+
-		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', "+
-		"owner_concurrency = 8)", parts)
+	decided, lookedUp, imported := approvals(root), flowTools(root, origin), importedAnswers(root)
+	const hasParts = " AND JSON_LENGTH(parts) = 5 AND parts->>'$[2].output[0].token' = token " +
+		"AND parts->>'$[4].text' = CONCAT('I noted ', token)"
+	root.exec("CREATE FLOW @.answer ON INSERT OF @.asks DO (STEP a GENERATE USING @_chat " +
+		"MESSAGES (SELECT 'user' AS role, 'why?' AS content) TOOLS (note) INTO asks.answer " +
+		"PARTS parts WHERE id = NEW.id; UPDATE asks SET outcome = CONCAT(STEP.a.finish_reason, " +
+		"STEP.a.tool_calls) WHERE id = NEW.id) WITH (retries = 20, backoff = '100ms', " +
+		"owner_concurrency = 8)")
 	const maxAsks = 100 // stays within limits.user.model_calls
 	return script{
 		before: decided.before,
@@ -90,9 +85,6 @@ func approvals(root *actor) script {
 	}
 	return script{
 		before: func() {
-			if !root.env.Upgraded() {
-				return
-			}
 			root.exec("CREATE OR REPLACE FLOW @.ask_first ON INSERT OF @.turns DO (GENERATE USING @_chat " +
 				"MESSAGES (SELECT 'user' AS role, 'why?' AS content) " +
 				"TOOLS (note WITH APPROVAL TIMEOUT '365d') " +

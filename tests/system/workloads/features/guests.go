@@ -65,10 +65,8 @@ func mailedCodes(root *actor, relay *relay) script {
 		before: func() {
 			box = relay.newMailbox(fmt.Sprintf("code%d@example.com", root.phase))
 			close(box.open)
-			if root.env.Upgraded() {
-				holder, vouched = fmt.Sprint("holder", root.phase), !vouched
-				root.exec("CREATE USER IF NOT EXISTS '@_%s' EMAIL '%s'", holder, box.address)
-			}
+			holder, vouched = fmt.Sprint("holder", root.phase), !vouched
+			root.exec("CREATE USER IF NOT EXISTS '@_%s' EMAIL '%s'", holder, box.address)
 			if vouched {
 				root.once("ALTER USER '@_%s' SET EMAIL '%s' VERIFIED", holder, box.address)
 			}
@@ -80,10 +78,8 @@ func mailedCodes(root *actor, relay *relay) script {
 			code := mailedCode.FindString(*box.text.Load())
 			tokens := root.postAuth(http.StatusOK, "code/confirm", confirm, box.address, code)
 			root.withToken(tokens.Access).expect(true, "SELECT EMAIL_VERIFIED()")
-			if holder != "" {
-				root.withToken(tokens.Access).expect(vouched, "SELECT CURRENT_USER() = '@_%s'", holder)
-				root.expect(vouched, "SELECT email IS NOT NULL FROM system.users WHERE id = '@_%s'", holder)
-			}
+			root.withToken(tokens.Access).expect(vouched, "SELECT CURRENT_USER() = '@_%s'", holder)
+			root.expect(vouched, "SELECT email IS NOT NULL FROM system.users WHERE id = '@_%s'", holder)
 			for _, n := range root.env.Members() {
 				root.at(n).postAuth(http.StatusUnauthorized, "code/confirm", confirm, box.address, code)
 			}

@@ -136,9 +136,6 @@ func (h *historyTest) checkPastOfAllOwners(dba *actor) {
 }
 
 func (h *historyTest) checkAllOwners(dba *actor, p pastRows) {
-	if !h.root.env.Upgraded() {
-		return
-	}
 	var want []string
 	for i := 0; i < len(h.tables); i += 2 { // the notes, in the order of their owners
 		if rows := p.rows.in(h.tables[i]); rows != "" {
@@ -151,7 +148,7 @@ func (h *historyTest) checkAllOwners(dba *actor, p pastRows) {
 
 // repairAllOwners takes back a wrong UPDATE and a wrong DELETE, with one statement each.
 func (h *historyTest) repairAllOwners() {
-	if len(h.past) == 0 || !h.root.env.Upgraded() {
+	if len(h.past) == 0 {
 		return
 	}
 	root, before := h.root, h.past[len(h.past)-1].clause()
@@ -223,7 +220,7 @@ func (h *historyTest) editAsBen() {
 	if r := h.ben.submit(overHTTP, edit); r.Error != nil {
 		h.ben.failf("%s: %v", edit.SQL, r.Error)
 	}
-	h.apply(nil, false, c)
+	h.apply(nil, c)
 	h.markPast(h.ben, label)
 }
 
@@ -240,7 +237,7 @@ func (h *historyTest) writeTurn(p protocol) {
 			}
 		}
 		h.request(p, turn.label, strings.Join(statements, "; "), changes)
-		h.apply(turn, false, changes...)
+		h.apply(turn, changes...)
 		h.markPast(h.ana, turn.label)
 	}
 	if c := turn.changes[len(turn.changes)-1]; c.after != "" && h.random(2) == 0 {
@@ -262,13 +259,10 @@ func (h *historyTest) stream(p protocol, turn *labelledTurn, key rowKey) {
 	for _, during := range h.past[max(len(h.past)-4, 0):] {
 		h.checkAllOwners(h.root, during)
 	}
-	h.apply(turn, false, rowChange{key, start, h.rows[key]})
+	h.apply(turn, rowChange{key, start, h.rows[key]})
 }
 
 func (h *historyTest) undo(p protocol, old *labelledTurn) {
-	if !h.root.env.Upgraded() && h.dependsOnRelease(old) {
-		return
-	}
 	changes, conflicts := h.planUndo(old)
 	turn := &labelledTurn{label: h.newName("undo-")}
 	sql := "UNDO CHANGES LABEL '" + old.label + "'"
@@ -290,7 +284,7 @@ func (h *historyTest) undo(p protocol, old *labelledTurn) {
 		}
 	}
 	h.root.env.Count("features: undone rows", len(changes))
-	h.apply(turn, true, changes...)
+	h.apply(turn, changes...)
 	h.markPast(h.ana, turn.label)
 	h.finishTurn(turn)
 }

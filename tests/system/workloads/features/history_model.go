@@ -67,8 +67,7 @@ func describeChanges(changes []rowChange) string {
 type labelledTurn struct {
 	label   string
 	changes []rowChange
-	// lastWrite has the number of the label's last write to each row.
-	lastWrite map[rowKey]int
+	keys    map[rowKey]bool // of the changed rows
 }
 
 // span returns a row's text before the turn and after it.
@@ -80,35 +79,31 @@ func (t *labelledTurn) span(key rowKey) (before, after string) {
 
 // historyModel has the present rows, and what is needed to predict an undo.
 type historyModel struct {
-	rows      rowTexts
-	writes    int
-	lastWrite map[rowKey]int
-	byUndo    map[rowKey]bool // the row's last write was an undo
-	turns     []*labelledTurn // each has changes
+	rows  rowTexts
+	turns []*labelledTurn // each has changes
 }
 
 func newHistoryModel() *historyModel {
-	return &historyModel{rows: rowTexts{}, lastWrite: map[rowKey]int{}, byUndo: map[rowKey]bool{}}
+	return &historyModel{rows: rowTexts{}}
 }
 
 // apply records changes. turn is nil for those of another user.
-func (m *historyModel) apply(turn *labelledTurn, byUndo bool, changes ...rowChange) {
+func (m *historyModel) apply(turn *labelledTurn, changes ...rowChange) {
 	for _, c := range changes {
-		m.writes++
-		m.rows[c.rowKey], m.lastWrite[c.rowKey], m.byUndo[c.rowKey] = c.after, m.writes, byUndo
+		m.rows[c.rowKey] = c.after
 		if turn == nil {
 			continue
 		}
 		if len(turn.changes) == 0 {
-			m.turns, turn.lastWrite = append(m.turns, turn), map[rowKey]int{}
+			m.turns, turn.keys = append(m.turns, turn), map[rowKey]bool{}
 		}
-		turn.changes, turn.lastWrite[c.rowKey] = append(turn.changes, c), m.writes
+		turn.changes, turn.keys[c.rowKey] = append(turn.changes, c), true
 	}
 }
 
 // planUndo returns the changes that undo a turn, and the number of rows that are conflicts.
 func (m *historyModel) planUndo(turn *labelledTurn) (changes []rowChange, conflicts int) {
-	for key := range turn.lastWrite {
+	for key := range turn.keys {
 		before, after := turn.span(key)
 		switch now := m.rows[key]; {
 		case now != after:
@@ -118,16 +113,4 @@ func (m *historyModel) planUndo(turn *labelledTurn) (changes []rowChange, confli
 		}
 	}
 	return changes, conflicts
-}
-
-// dependsOnRelease reports whether later edits have left a row with the text that a turn gave it.
-// That is a conflict only for release 0.4.
-func (m *historyModel) dependsOnRelease(turn *labelledTurn) bool {
-	for key, write := range turn.lastWrite {
-		_, after := turn.span(key)
-		if m.rows[key] == after && m.lastWrite[key] != write && !m.byUndo[key] {
-			return true
-		}
-	}
-	return false
 }

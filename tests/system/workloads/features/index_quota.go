@@ -16,9 +16,6 @@ const (
 	refusedWords = 1450
 	// wordBytes is roughly what each word of indexQuota costs, half of it in the index.
 	wordBytes = 130
-	// looseWordBytes is the cost before CLUSTER UPGRADE. It would be four times as much if the
-	// postings repeated the primary key.
-	looseWordBytes = 170
 )
 
 // chargesIndexes reports whether a scenario's servers have byteQuota and charge indexes against it.
@@ -66,8 +63,7 @@ func indexQuota(root *actor) script {
 		after: func() {
 			// Packing the index changes the usage for some seconds.
 			root.await(1, "SELECT COUNT(*) FROM system.usage WHERE namespace = '@' AND "+
-				"LEAST(ABS(hot_bytes / %d - 1), ABS(hot_bytes / %d - 1)) < 0.08",
-				storedWords*wordBytes, storedWords*looseWordBytes)
+				"ABS(hot_bytes / %d - 1) < 0.08", storedWords*wordBytes)
 			for _, n := range root.env.Members() {
 				root.eventually(func() error {
 					_, err := ana.at(n).try(insert, second, text(refusedWords, 0))

@@ -130,7 +130,7 @@ type cappedModel struct {
 const cappedCall = "SELECT EMBED('@_capped', 'two more')" // which is estimated as 2 tokens
 
 func (c *cappedModel) spend() {
-	if !c.root.env.Upgraded() || !c.since.IsZero() {
+	if !c.since.IsZero() {
 		return
 	}
 	c.since = c.root.env.Now()

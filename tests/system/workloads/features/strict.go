@@ -1,7 +1,6 @@
 package features
 
-// strictNamespaces checks that definitions get the defaults of STRICT through every node. It runs
-// last, because release 0.4 lacks them.
+// strictNamespaces checks that definitions get the defaults of STRICT through every node.
 func strictNamespaces(root *actor) script {
 	ana := root.newUser("ana")
 	return script{last: func() {
