@@ -76,7 +76,7 @@ CHECKS := fmt vet lint static eslint console api tidy work docs
 .PHONY: help help-all run build small test test-all test-system test-packages test-programs test-repeat slowest \
         e2e go-processes go-cluster go-long go-packages race-quick race-slow race-raft race-cluster \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
-        release test-release test-six-nodes rolling upgrade-03 dist native-packages test-dist noisy minutes clean FORCE \
+        release test-release test-six-nodes rolling upgrade-old dist native-packages test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 MAIN_TARGETS := run build demo team-chat test verify fix docs test-all dist clean help-all
@@ -128,7 +128,8 @@ mysqld: ## install MySQL 8.4 for the tests, unless KALAM_MYSQLD names its mysqld
 
 # The previous release is built from the git history. Tests skip it if the clone lacks that commit.
 FORMER ?= 96d54b54
-RELEASE_03 := d955520c
+# The release before that one, which is too old to share a cluster with this one.
+OLD_RELEASE := 95c1744f
 FORMER_COMMIT := $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null)
 FORMER_SERVER := $(if $(FORMER_COMMIT),$(CURDIR)/.cache/release-$(FORMER)/kalamdb-server)
 # in_former is a build for .ci/cached that runs the command $(1) in the previous release's source.
@@ -183,9 +184,9 @@ e2e: test-programs ## run the end-to-end tests of a server and the shell, and op
 	@$(call gotest,$@) -p 3 $(call select,$(E2E_PKGS:%=./%),,_packages$$)
 
 # Suites with clusters have -p 1, so that go test builds no package while another one runs.
-ROLLING := ^Test(Rolling|Rollback|Upgrade_storedExpressions)$$
+ROLLING := ^Test(Rolling|Rollback)$$
 go-processes: test-programs ## test clusters of processes, Raft, crashes and erasures
-	@$(call gotest,processes) -p 1 $(call select,$(PROCESS_PKGS:%=./%),,_packages$$|$(ROLLING)|^TestRelease03,12)
+	@$(call gotest,processes) -p 1 $(call select,$(PROCESS_PKGS:%=./%),,_packages$$|$(ROLLING)|^TestOldRelease,12)
 
 CLUSTER := ^TestCluster_system$$
 go-cluster: $(GOTESTSUM) ## test the engine in clusters within one process
@@ -481,9 +482,9 @@ test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules con
 rolling: build former-server $(GOTESTSUM) ## test a rolling upgrade from the previous release, and a rollback
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/system/cluster,$(ROLLING))
 
-upgrade-03: ## test that a stopped cluster of release 0.3 opens, and that a node refuses to run beside it
-	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
-	@KALAM_RELEASE_03_SERVER=$(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server $(MAKE) -s rolling ROLLING='^TestRelease03'
+upgrade-old: ## test that a stopped cluster from two releases ago opens, and that a node refuses to run beside it
+	@$(MAKE) -s former-server FORMER=$(OLD_RELEASE)
+	@KALAM_OLD_RELEASE_SERVER=$(CURDIR)/.cache/release-$(OLD_RELEASE)/kalamdb-server $(MAKE) -s rolling ROLLING='^TestOldRelease'
 
 # The system test; see tests/system/README.md.
 SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server

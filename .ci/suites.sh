@@ -9,7 +9,7 @@ gate="test-programs verify lint-clients test $servers
     smoke-typescript smoke-python smoke-mysql smoke-browser $sampled"
 
 # make test-system, make test-packages and make test-all
-system="$servers $sampled upgrade-03"
+system="$servers $sampled upgrade-old"
 packages='mysqld go-packages short-bucket emulators test-release short-bench official duckdb site
     sdk test-console example providers nextjs mysql-clients python native-packages'
 all="verify lint-clients test $system $packages

@@ -11,25 +11,32 @@ import (
 	"github.com/kalamdb/kalamdb-go/tests/system/cluster"
 )
 
-// oldCluster is a cluster of three nodes that release 0.3 has founded and filled.
+// oldCluster is a cluster of three nodes that release 0.4 has founded and filled.
 type oldCluster struct {
 	*cluster.Cluster
-	t                          *testing.T
-	release03, former, current string // binaries
-	rows                       int    // of each user
+	t                    *testing.T
+	old, former, current string // binaries
+	rows                 int    // of each user
 }
 
 const oldUsers = 6
 
-func startRelease03(t *testing.T) *oldCluster {
-	t.Parallel()
-	c := &oldCluster{t: t, release03: os.Getenv("KALAM_RELEASE_03_SERVER")}
-	if c.release03 == "" {
-		t.Skip("run make upgrade-03")
+// oldRelease returns the server of the release before the former one.
+func oldRelease(t *testing.T) string {
+	t.Helper()
+	binary := os.Getenv("KALAM_OLD_RELEASE_SERVER")
+	if binary == "" {
+		t.Skip("run make upgrade-old")
 	}
+	return binary
+}
+
+func startOldCluster(t *testing.T) *oldCluster {
+	t.Parallel()
+	c := &oldCluster{t: t, old: oldRelease(t)}
 	c.former, c.current = releases(t)
 	c.Cluster = cluster.New(t, 3, "storage.shards = 3")
-	switchTo(t, c.release03, c.Nodes...)
+	switchTo(t, c.old, c.Nodes...)
 	c.Settle()
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE app")
 	testkit.Must(t, c.Root(1), "CREATE USER TABLE app.t (id INT PRIMARY KEY, n INT UNIQUE, body TEXT, FULLTEXT (body))")
@@ -60,23 +67,23 @@ func (c *oldCluster) writeAndCheck() {
 	}
 }
 
-// wantUpgraded checks that the way back to 0.3 has ended with a warning, and that features of 0.4 work.
+// wantUpgraded checks that the way back to 0.4 has ended with a warning, and that features of 0.5 work.
 func (c *oldCluster) wantUpgraded() {
 	c.t.Helper()
 	logs := ""
 	for _, n := range c.Nodes {
 		logs += n.Told(10_000)
 	}
-	if !strings.Contains(logs, "releases before 0.4 can no longer open") {
+	if !strings.Contains(logs, "releases before 0.5 can no longer open") {
 		c.t.Error("no node has warned")
 	}
 	c.Settle()
-	testkit.Must(c.t, c.Root(2), "ALTER TABLE app.t SET (HISTORY = '1d')")
+	testkit.Must(c.t, c.Root(2), "ALTER NAMESPACE app STRICT; ALTER TABLE app.t SET (FLUSH_POLICY = 'keep:2')")
 	c.writeAndCheck()
 }
 
-func TestRelease03_stoppedClusterOpensWhole(t *testing.T) {
-	c := startRelease03(t)
+func TestOldRelease_stoppedClusterOpensWhole(t *testing.T) {
+	c := startOldCluster(t)
 	for _, n := range c.Nodes { // so that the new release applies the end of the logs
 		n.Kill()
 		n.Process = nil
@@ -89,14 +96,14 @@ func TestRelease03_stoppedClusterOpensWhole(t *testing.T) {
 		}
 	}
 	stopNodes(t, c.Node(3))
-	wantRefusal(t, c.Node(3).Launch(t, c.release03), "upgrade it")
+	wantRefusal(t, c.Node(3).Launch(t, c.old), "upgrade it")
 }
 
-func TestRelease03_refusalChangesNothing(t *testing.T) {
-	c := startRelease03(t)
+func TestOldRelease_refusalChangesNothing(t *testing.T) {
+	c := startOldCluster(t)
 	first := c.Node(1)
 	stopNodes(t, first)
-	wantRefusal(t, first.Launch(t, c.current), "runs only beside 0.4 or later")
+	wantRefusal(t, first.Launch(t, c.current), "runs only beside 0.5 or later")
 
 	// A majority that is new enough does not shut out a silent node.
 	stopNodes(t, c.Nodes...)
@@ -104,16 +111,16 @@ func TestRelease03_refusalChangesNothing(t *testing.T) {
 	stopNodes(t, first)
 	config := first.Config(t)
 	first.Configure(t, append(config, `cluster.start_timeout = "10s"`)...)
-	wantRefusal(t, first.Launch(t, c.current), "may run a release before 0.4")
+	wantRefusal(t, first.Launch(t, c.current), "may run a release before 0.5")
 	first.Configure(t, config...)
 
-	switchTo(t, c.release03, c.Nodes...)
+	switchTo(t, c.old, c.Nodes...)
 	c.writeAndCheck()
 }
 
-// The cluster passes through 0.4 without CLUSTER UPGRADE, gets one new node, and rolls that back.
-func TestRelease03_throughRelease04(t *testing.T) {
-	c := startRelease03(t)
+// The cluster passes through 0.5 without CLUSTER UPGRADE, gets one new node, and rolls that back.
+func TestOldRelease_throughFormerRelease(t *testing.T) {
+	c := startOldCluster(t)
 	switchTo(t, c.former, c.Nodes...)
 	c.writeAndCheck()
 	switchTo(t, c.current, c.Node(3))
