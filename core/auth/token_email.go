@@ -156,7 +156,8 @@ func applyEmail(u *ddl.User, e issuer.EmailClaim, order int64) {
 		u.EmailUnproven = u.EmailUnproven && u.EmailVerified && !e.Verified
 	case last == nil && u.EmailChanges > 0 && u.Email != "": // a dba has chosen the address
 	case e.Usable() != u.Email:
-		u.Email, u.EmailVerified, u.EmailUnproven = e.Usable(), e.Verified, false
+		u.Email, u.EmailUnproven = e.Usable(), false
+		u.EmailVerified = e.Verified && u.Email != ""
 		u.EmailChanges++
 	}
 }

@@ -61,6 +61,11 @@ func TestService_AccountFollowsItsProvidersAddress(t *testing.T) {
 	w.alter(t, "idp:ana", func(u *ddl.User) { u.Email, u.EmailVerified = "dba@example.com", false })
 	w.wantEmail(t, next("c@example.com", nil), "dba@example.com false")
 	w.wantEmail(t, next("d@example.com", true), "d@example.com true")
+
+	const routed = "e%other.test@example.com"
+	w.wantEmail(t, next(routed, true), " false")
+	w.alter(t, "idp:ana", func(u *ddl.User) { u.Email, u.EmailVerified = routed, true }) // as release 0.5 stored it
+	w.wantEmail(t, next(routed, true), routed+" true")
 }
 
 func TestService_AccountOfRelease03FollowsItsProvider(t *testing.T) {

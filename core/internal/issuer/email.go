@@ -3,6 +3,8 @@ package issuer
 import (
 	"strings"
 	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // EmailClaim is a token's statement about its user's email address.
@@ -41,10 +43,19 @@ func EmailIn(claims map[string]any) EmailClaim {
 	return e
 }
 
-// Usable returns the address, or "" if it is marked as unverified. Anyone can enter such an
-// address, and an account that had it would keep its owner from signing up.
+// RoutesElsewhere reports whether a mail server may forward an address to another domain than the
+// one that it ends in, as with a%other.test@example.com, other.test!a@example.com or a second @.
+// Whoever reads that mail would then seem to have an address at example.com. The full-width forms
+// of these signs count too, in case a server normalizes them.
+func RoutesElsewhere(address string) bool {
+	address = norm.NFKC.String(address)
+	return strings.ContainsAny(address, "%!") || strings.Count(address, "@") > 1
+}
+
+// Usable returns the address, or "" if it routes elsewhere or is marked as unverified. Anyone can
+// enter an unverified address, and an account that had it would keep its owner from signing up.
 func (e EmailClaim) Usable() string {
-	if e.Unverified {
+	if e.Unverified || RoutesElsewhere(e.Address) {
 		return ""
 	}
 	return e.Address

@@ -138,6 +138,9 @@ func (l *codeLogin) findAccount(ctx context.Context) (*ddl.User, clock.Seq, erro
 		return nil, 0, err
 	}
 	if l.warnings = nil; holder == nil {
+		if err := checkNewEmail(l.email); err != nil {
+			return nil, 0, err
+		}
 		l.warnings = passedOverWarnings(unproven)
 		u, seq, err := l.callingGuest(l.caller)
 		if err == nil && u.ID != "" {

@@ -1,6 +1,7 @@
 package signup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -45,13 +46,22 @@ func errMailQueueFull() error {
 }
 
 // RequestCode mails a code with which ConfirmCode signs in or creates an account. It replaces the
-// address's previous code. It reads no account, so neither its result nor its time reveals one.
+// address's previous code. It reads no account, so neither its result nor its time reveals one,
+// except for an address that new accounts can't have.
 func (s *Service) RequestCode(ctx context.Context, client, email string) error {
 	if err := s.checkCodeRequest(email); err != nil {
 		return err
 	}
 	if err := s.admitMailRequest(client); err != nil {
 		return err
+	}
+	if refusal := checkNewEmail(email); refusal != nil {
+		if err := s.catchUp(ctx); err != nil {
+			return err
+		}
+		if holders, err := s.holdersOf(ctx, email, ""); len(holders.reserving) == 0 {
+			return cmp.Or(err, refusal)
+		}
 	}
 	if err := s.codeRecipients.Take(emailKey(email), "codes for this address"); err != nil {
 		return err

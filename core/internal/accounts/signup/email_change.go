@@ -60,7 +60,15 @@ func checkEmailChange(u *ddl.User, email string) error {
 	case email == u.Email && isProven(u):
 		return fault.New(fault.AlreadyExists, "that is already your email address")
 	}
-	return checkEmail(email)
+	return checkEmailFor(u, email)
+}
+
+// checkEmailFor is checkNewEmail, except that an account may prove the address that it has.
+func checkEmailFor(u *ddl.User, email string) error {
+	if email == u.Email {
+		return checkEmail(email)
+	}
+	return checkNewEmail(email)
 }
 
 // isSelfManaged reports whether an account without a password signs in with mailed codes or with a
@@ -111,6 +119,9 @@ func (s *Service) completeEmailChange(
 	var noticeLost bool
 	change := func(ctx context.Context, u *ddl.User) error {
 		if err := s.checkToken(t, u); err != nil {
+			return err
+		}
+		if err := checkEmailFor(u, u.NewEmail); err != nil { // an earlier release may have sent the link
 			return err
 		}
 		proven := isLoggedInTo(caller, u) || reaches(provenAddress(u), u.NewEmail)

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
+	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -35,6 +36,16 @@ func checkEmail(email string) error {
 	return fault.New(fault.InvalidParameter,
 		"%q is not a valid email address; use the format name@domain",
 		fault.Excerpt(email, maxExcerpt))
+}
+
+// checkNewEmail is checkEmail for an address that a user wants to give an account. Accounts that
+// already have an address which it refuses keep it, and still get their mail.
+func checkNewEmail(email string) error {
+	if err := checkEmail(email); err != nil || !issuer.RoutesElsewhere(email) {
+		return err
+	}
+	return fault.New(fault.InvalidParameter, "email address %q may be forwarded to another domain; "+
+		"use one without %% or !", fault.Excerpt(email, maxExcerpt))
 }
 
 // checkEmailUnused refuses the address of any account, including one that can still be restored.

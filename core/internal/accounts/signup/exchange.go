@@ -321,11 +321,11 @@ func (x *signIn) apply(ctx context.Context, c signInChoice, u *ddl.User) error {
 	return x.adoptAddress(ctx, u)
 }
 
-// adoptAddress gives an account the ticket's address if it has none. An unverified address is not
-// stored, because it would keep its owner from signing up.
+// adoptAddress gives an account the ticket's address if it has none, unless checkNewEmail refuses
+// it. An unverified address is not stored, because it would keep its owner from signing up.
 func (x *signIn) adoptAddress(ctx context.Context, u *ddl.User) error {
 	t := x.ticket
-	if u.Email != "" || t.Email == "" || t.Trust == oauth.Unverified {
+	if u.Email != "" || checkNewEmail(t.Email) != nil || t.Trust == oauth.Unverified {
 		return nil
 	}
 	holders, err := x.holdersOf(ctx, t.Email, u.ID)

@@ -174,7 +174,7 @@ func (s *Service) prepareUpgrade(
 	if _, err := s.parts.Auth.Admit(ctx, guest, ""); err != nil {
 		return "", err
 	}
-	if err := checkEmail(email); err != nil {
+	if err := checkNewEmail(email); err != nil {
 		return "", err
 	}
 	return s.admitSignUp(ctx, client, password)

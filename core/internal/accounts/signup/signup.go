@@ -227,7 +227,7 @@ func (s *Service) newAccount(ctx context.Context, client, user, password, email 
 	}
 	id, err := parseNewID(user)
 	if err == nil && email != "" {
-		err = checkEmail(email)
+		err = checkNewEmail(email)
 	}
 	if err != nil {
 		return nil, err
