@@ -59,14 +59,15 @@ func TestEngine_resumeNeedsRightsSinceTheCursor(t *testing.T) {
 		owner, first, second, third string
 		resumes                     bool
 	}{
-		"a promotion":            {first: hideFromReaders + setAlice("reader"), third: setAlice("writer")},
-		"a demotion in between":  {first: hideFromReaders, second: setAlice("reader"), third: setAlice("writer")},
-		"a later grant":          {first: revoke, third: grant},
-		"a revoke in between":    {second: revoke, third: grant + "; ALTER TABLE chat.posts SET (COMMENT = 'x')"},
-		"a grant to a past role": {first: hideFromReaders + setAlice("reader"), third: setAlice("writer") + "; GRANT SELECT ON chat.posts TO reader"},
-		"a grant on own rows":    {owner: "alice", first: revoke, third: grant},
-		"a later join":           {first: leave, third: join},
-		"a return":               {second: leave, third: join},
+		"a promotion":           {first: hideFromReaders + setAlice("reader"), third: setAlice("writer")},
+		"a demotion in between": {first: hideFromReaders, second: setAlice("reader"), third: setAlice("writer")},
+		"a later grant":         {first: revoke, third: grant},
+		"a revoke in between":   {second: revoke, third: grant + "; ALTER TABLE chat.posts SET (COMMENT = 'x')"},
+		"a grant to a past role": {first: hideFromReaders + setAlice("reader"),
+			third: setAlice("writer") + "; GRANT SELECT ON chat.posts TO reader"},
+		"a grant on own rows": {owner: "alice", first: revoke, third: grant},
+		"a later join":        {first: leave, third: join},
+		"a return":            {second: leave, third: join},
 
 		"no change":               {first: hideFromReaders, resumes: true},
 		"an earlier grant":        {first: revoke + "; " + grant, resumes: true},
