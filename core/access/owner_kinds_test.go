@@ -204,6 +204,7 @@ func TestRules_warnings(t *testing.T) {
 		{"users", "GRANT INSERT ON app.t TO reader", []string{"ALTER TABLE app.t SET (OWNERS = 'both')"}},
 		{"groups", writes + "writer, admin", nil},
 		{"groups", writes + "user", []string{writes + "writer, admin"}},
+		{"groups", writes + "writer", []string{"an admin can't free the quota", writes + "admin"}},
 		{"groups", writes + "admin", []string{writes + "writer"}},
 		{"groups", "REVOKE SELECT ON app.t FROM writer", []string{"REVOKE SELECT ON app.t FROM reader, admin"}},
 		{"groups", "GRANT DELETE ON app.t TO reader", []string{"ALTER TABLE app.t SET (AUTHOR = 'column')"}},

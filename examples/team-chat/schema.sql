@@ -33,8 +33,10 @@ CREATE POLICY at_most_4000_characters ON chat.messages FOR INSERT, UPDATE
 -- The room of each conversation that the user has imported. `kalam import` writes it.
 CREATE TABLE chat.imports (source TEXT PRIMARY KEY, group_id TEXT NOT NULL) WITH (OWNERS = 'users');
 
--- A member can't replace or delete the image of someone else's message.
+-- Nobody can replace the image of a message. A room's files and rows count against its creator's quota,
+-- so an admin can delete whatever a member has written, here and in every other table of a room.
 REVOKE UPDATE, DELETE ON chat.user_files FROM writer, admin;
+GRANT DELETE ON chat.user_files TO admin;
 
 -- One row for each user. Everyone who is signed in can read it, and only its owner can change it.
 CREATE TABLE chat.profiles (
@@ -50,7 +52,8 @@ CREATE TABLE chat.reactions (
   who     TEXT,
   PRIMARY KEY (message, emoji, who)
 ) WITH (OWNERS = 'groups', AUTHOR = 'who', FLUSH_POLICY = 'none');
-CREATE POLICY own_reaction ON chat.reactions CHECK (who = CURRENT_USER());
+-- Not even an admin can change another member's row. AUTHOR already keeps writers from deleting it.
+CREATE POLICY own_reaction ON chat.reactions FOR INSERT, UPDATE CHECK (who = CURRENT_USER());
 
 -- How far the user has read in each room, for their unread counts. These rows are private.
 CREATE TABLE chat.read_marks (group_id TEXT PRIMARY KEY, id BIGINT NOT NULL)
@@ -59,7 +62,7 @@ CREATE TABLE chat.read_marks (group_id TEXT PRIMARY KEY, id BIGINT NOT NULL)
 -- The same position in the room's own rows, where the other members can see it.
 CREATE TABLE chat.receipts (who TEXT PRIMARY KEY, message BIGINT NOT NULL)
   WITH (OWNERS = 'groups', AUTHOR = 'who', FLUSH_POLICY = 'none');
-CREATE POLICY own_receipt ON chat.receipts CHECK (who = CURRENT_USER());
+CREATE POLICY own_receipt ON chat.receipts FOR INSERT, UPDATE CHECK (who = CURRENT_USER());
 
 -- Who has the room open. The server deletes a row when its connection ends.
 CREATE STREAM TABLE chat.presence (
@@ -67,7 +70,7 @@ CREATE STREAM TABLE chat.presence (
   who    TEXT,
   typing BOOLEAN NOT NULL DEFAULT FALSE
 ) WITH (OWNERS = 'groups', TTL = '5m', AUTHOR = 'who');
-CREATE POLICY own_presence ON chat.presence CHECK (who = CURRENT_USER());
+CREATE POLICY own_presence ON chat.presence FOR INSERT, UPDATE CHECK (who = CURRENT_USER());
 
 -- A deleted message takes its reactions, its replies and its image with it.
 CREATE FLOW chat.clean_up ON DELETE OF chat.messages DO (

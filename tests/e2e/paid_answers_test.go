@@ -168,12 +168,12 @@ func TestPaidAnswers_membersCannotForge(t *testing.T) {
 			"DELETE FROM app.credits",
 			"INSERT INTO app.answers (question, answer, state) VALUES ('q', 'forged', 'done')",
 			"UPDATE app.answers SET answer = 'forged'",
-			"DELETE FROM app.answers",
 			"CALL app.give_back(" + id + ")",
 		} {
 			testkit.WantCode(t, member, sql, "PERMISSION_DENIED")
 		}
 	}
+	testkit.WantCode(t, w.ben, "DELETE FROM app.answers", "PERMISSION_DENIED")
 	testkit.WantCode(t, outsideGroup, "INSERT INTO app.credits VALUES (1, 100)", "PERMISSION_DENIED")
 	testkit.WantCode(t, outsideGroup, "CALL app.ask('free?')", "PERMISSION_DENIED")
 
@@ -184,6 +184,9 @@ func TestPaidAnswers_membersCannotForge(t *testing.T) {
 	testkit.WantRows(t, w.ben, "SELECT balance FROM app.credits", []string{"4"})
 	testkit.Must(t, w.root, "CREATE GROUP 'unpaid'; ALTER GROUP 'unpaid' ADD MEMBER 'ben'")
 	testkit.WantCode(t, outsideGroup, "EXECUTE IN GROUP 'unpaid' (CALL app.ask('free?'))", "RAISED")
+
+	testkit.Must(t, w.ana, "DELETE FROM app.answers WHERE asker = 'ben'")
+	testkit.WantRows(t, w.ana, "SELECT COUNT(*) FROM app.answers", []string{"0"})
 }
 
 func TestPaidAnswers_refundsOnce(t *testing.T) {

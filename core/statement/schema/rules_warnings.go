@@ -44,7 +44,8 @@ func otherGranteeWarnings(t *ddl.Table, revoke *ddl.SetGrants) (warnings []strin
 		return p.Privilege == ddl.SelectPrivilege
 	})
 	revokeFrom := func(held, grantees string) string {
-		return fmt.Sprintf("REVOKE %s ON %s FROM %s", held, t.SQLName(), grantees)
+		return fmt.Sprintf("REVOKE %s ON %s FROM %s", held, t.SQLName(), grantees) +
+			quotaCaveat(held, grantees)
 	}
 
 	switch held, roles := holders(t, writes, memberGrantees...); {
@@ -76,6 +77,15 @@ func otherGranteeWarnings(t *ddl.Table, revoke *ddl.SetGrants) (warnings []strin
 			"and users still have %s; run %s", t.FullName(), held, revokeFrom(held, user)))
 	}
 	return warnings
+}
+
+// quotaCaveat returns what to add to the advice to revoke privileges from grantees, both SQL lists.
+func quotaCaveat(privileges, grantees string) string {
+	if !strings.Contains(privileges, string(ddl.DeletePrivilege)) ||
+		!strings.Contains(grantees, string(ddl.AdminGrantee)) {
+		return ""
+	}
+	return " (without DELETE, an admin can't free the quota that members have filled)"
 }
 
 var memberGrantees = []ddl.Grantee{ddl.ReaderGrantee, ddl.WriterGrantee, ddl.AdminGrantee}
@@ -138,7 +148,7 @@ func otherPrivilegeWarnings(t *ddl.Table, revoke *ddl.SetGrants) (warnings []str
 		if by != "" {
 			warnings = append(warnings, fmt.Sprintf("without %s on %s, %s can still %s; if that is "+
 				"not intended, run REVOKE %s ON %[2]s FROM %[3]s", privilegeSQL(p), t.FullName(), by, way,
-				held))
+				held)+quotaCaveat(held, by))
 		}
 	}
 	return warnings

@@ -34,6 +34,34 @@ test("the migrations lead to schema.sql", async (t) => {
   assert.deepEqual(migrations(dir), migrations(folder), "run kalam migrate diff NAME");
 });
 
+test("an admin can remove everything that a former member has written", async (t) => {
+  process.env.KALAM_BIN = binaries;
+  const server = await startTestServer({ project: folder });
+  t.after(() => server.close());
+  const group = await server.group({ ana: "admin", ben: "writer", zoe: "writer" });
+  const run = (user, sql) => server.user(user).query(sql, [], { group });
+  const authors = { messages: "sender", reactions: "who", receipts: "who", presence: "who", user_files: "created_by" };
+  const tables = [...read("schema.sql").matchAll(/TABLE chat\.(\w+) [^;]*OWNERS = 'groups'/g)].map((match) => match[1]);
+  assert.deepEqual([...tables, "user_files"], Object.keys(authors), "add the new table of a room to this test");
+
+  await run("ben", "INSERT INTO chat.messages (text) VALUES ('hello')");
+  await run("ben", "INSERT INTO chat.reactions (message, emoji) VALUES (1001, 'x'), (1002, 'x')");
+  await run("ben", "INSERT INTO chat.receipts (message) VALUES (1001)");
+  await run("ben", "INSERT INTO chat.presence (typing) VALUES (TRUE)");
+  await server.user("ben").files("chat", { group }).put("large.txt", "not in any message");
+  await run("ana", `ALTER GROUP '${group}' DROP MEMBER 'ben'`);
+
+  const denied = { code: "PERMISSION_DENIED" };
+  await assert.rejects(run("ana", "UPDATE chat.reactions SET emoji = 'y'"), denied);
+  await assert.rejects(server.user("ana").files("chat", { group }).put("large.txt", "other"), denied);
+  for (const [table, author] of Object.entries(authors)) {
+    const sql = `DELETE FROM chat.${table} WHERE ${author} = 'ben'`;
+    await assert.rejects(run("zoe", sql), denied, sql);
+    await run("ana", sql);
+    assert.deepEqual((await run("ana", `SELECT 1 FROM chat.${table}`)).rows, [], sql);
+  }
+});
+
 test("kalam dev writes the committed types, and runs the app", async (t) => {
   const browser = await launchBrowser();
   t.after(() => browser.close());
