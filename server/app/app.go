@@ -203,7 +203,7 @@ func newServer(
 	}
 	s.requests, s.cutRequests = context.WithCancel(life)
 	other := &http.Server{
-		Handler: s.api, ReadHeaderTimeout: readHeaderTimeout,
+		Handler: checkingHosts(s.api, &c.Server, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout: c.Server.IdleTimeout,
 		BaseContext: func(net.Listener) context.Context { return s.requests },
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),

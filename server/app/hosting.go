@@ -5,10 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 	"github.com/kalamdb/kalamdb-go/server/internal/console"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 	"github.com/kalamdb/kalamdb-go/server/internal/hosting"
 )
 
@@ -42,6 +45,15 @@ func listenHTTP(ctx context.Context, c *config.Config) (net.Listener, error) {
 		return nil, errors.Join(err, first.Close())
 	}
 	return connlimit.Join(first, second), nil
+}
+
+// checkingHosts protects a development server from DNS rebinding. One with --dev that listens on
+// the network, as in a container, is meant to be called by other names.
+func checkingHosts(api http.Handler, c *config.Server, dev bool) http.Handler {
+	if dev && devhost.IsLoopback(c.Host) || slices.Contains(c.DevHosts, devhost.Enable) {
+		return devhost.Guard(api, c.DevHosts)
+	}
+	return api
 }
 
 // logPages logs where a browser finds the hosted app and the console.

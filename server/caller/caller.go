@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 )
 
 // These are looked up for every request, so they are converted only once.
@@ -158,22 +159,8 @@ func Loopback(r *http.Request) bool {
 	return err == nil && peer.Addr().Unmap().IsLoopback()
 }
 
-// loopbackHost reports whether a Host header names this host. A page that
-// rebinds its own name to 127.0.0.1 sends that name.
-func loopbackHost(host string) bool {
-	name := host
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		name = h
-	}
-	if strings.EqualFold(name, "localhost") {
-		return true
-	}
-	addr, err := netip.ParseAddr(strings.Trim(name, "[]"))
-	return err == nil && addr.Unmap().IsLoopback()
-}
-
 // Local reports whether r came from this host to a name of this host, and so
 // neither from a page that rebinds its name nor through a proxy.
 func Local(r *http.Request) bool {
-	return Loopback(r) && loopbackHost(r.Host) && !ThroughProxy(r)
+	return Loopback(r) && devhost.IsLoopback(r.Host) && !ThroughProxy(r)
 }

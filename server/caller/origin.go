@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 )
 
 // CheckOrigin refuses a request that a browser sends for a page of another
@@ -22,7 +23,7 @@ func (c *Resolver) CheckOrigin(r *http.Request) error {
 	}
 	u, err := url.Parse(origin)
 	if err == nil && u.Host != "" &&
-		(strings.EqualFold(u.Host, r.Host) || c.Dev && loopbackHost(u.Host) && Loopback(r)) {
+		(strings.EqualFold(u.Host, r.Host) || c.Dev && devhost.IsLoopback(u.Host) && Loopback(r)) {
 		return nil
 	}
 	if c.Logger != nil && c.told.add(origin) {

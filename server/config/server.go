@@ -10,6 +10,7 @@ type Server struct {
 	IdleTimeout     time.Duration
 	PublicDir       string // absolute after Load, "" for none
 	Drill           bool
+	DevHosts        []string
 }
 
 // API is the shape of answers.
@@ -40,6 +41,11 @@ var serverSettings = []Setting{
 		Doc: "Folder with a built front end. The server serves its files at /, and index.html for " +
 			"the app's own routes. The console is then served only on console.port.",
 		field: func(c *Config) any { return &c.Server.PublicDir }},
+	{Section: "server", Key: "dev_hosts",
+		Doc: "Host names and addresses besides loopback for which kalam dev accepts requests, as does " +
+			"--dev while server.host is loopback. An address of this machine also makes kalam dev " +
+			"listen on the network. Other servers accept any host, unless the list includes loopback.",
+		field: func(c *Config) any { return &c.Server.DevHosts }},
 	{Section: "server", Key: "drill", Default: "false",
 		Doc: "Whether this server is a rehearsal. It then sends no HTTP call, mail or push, and only " +
 			"reads the storages outside its data directory. With the memory engine, it replaces " +

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/server/caller"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 )
 
 // minSecretBytes is the least that core/auth takes as a key.
@@ -128,6 +129,12 @@ func (l *Loaded) validate(in Input) error {
 	if _, err := caller.ParseProxies(c.TrustedProxies); err != nil {
 		return fault.New(fault.InvalidParameter, "%sserver.trusted_proxies: %v; use an IP "+
 			"address or a network such as 10.0.0.0/8", l.where("server.trusted_proxies"), err)
+	}
+	for _, host := range c.Server.DevHosts {
+		if err := devhost.Validate(host); err != nil {
+			return fault.New(fault.InvalidParameter, "%sserver.dev_hosts: %v",
+				l.where("server.dev_hosts"), err)
+		}
 	}
 	for _, origin := range c.Auth.AllowedOrigins {
 		if err := caller.CheckAllowed(origin); err != nil {

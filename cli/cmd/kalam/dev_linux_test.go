@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -425,5 +426,52 @@ func BenchmarkDevSave(b *testing.B) {
 			b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "median-ms")
 			b.ReportMetric(float64(times[len(times)-1].Milliseconds()), "max-ms")
 		})
+	}
+}
+
+func TestKalam_dev_refuses_other_hosts_system(t *testing.T) {
+	t.Parallel()
+	p, console := newDevProject(t), testkit.FreePort(t)
+	settings := func(hosts string) {
+		p.save("kalamdb.toml", fmt.Sprintf("[server]\nport = %d\ndev_hosts = [%s]\n[console]\nport = %d\n", p.port, hosts, console))
+	}
+	refuses := func(address string, port int, host, route string) bool {
+		t.Helper()
+		method, path, _ := strings.Cut(route, " ")
+		req, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://%s:%d%s", address, port, path), nil)
+		p.must(err)
+		req.Host = fmt.Sprintf("%s:%d", host, port)
+		res, err := http.DefaultClient.Do(req)
+		p.must(err)
+		defer res.Body.Close()
+		body, err := io.ReadAll(res.Body)
+		p.must(err)
+		return res.StatusCode == http.StatusForbidden && strings.Contains(string(body), "server.dev_hosts")
+	}
+	settings(`"Tunnel.example"`)
+	p.start()
+	for _, port := range []int{p.port, console} {
+		for _, route := range []string{"POST /v1/api/sql", "POST /v1/api/auth/login", "GET /v1/ws", "POST /mcp",
+			"GET /v1/files/app/x", "GET /v1/api/healthcheck", "GET /metrics", "GET /console", "GET /"} {
+			for host, want := range map[string]bool{"rebound.example": true, "localhost.example": true, "loopback": true,
+				"192.0.2.1": true, "localhost": false, "[::1]": false, "tunnel.example": false} {
+				if refuses("127.0.0.1", port, host, route) != want {
+					t.Errorf("%s for %s:%d: want refused = %v", route, host, port, want)
+				}
+			}
+		}
+	}
+	const second = "127.0.0.2" // an address of this machine on which the server doesn't listen by default
+	if conn, err := net.Dial("tcp", net.JoinHostPort(second, strconv.Itoa(p.port))); err == nil {
+		conn.Close()
+		t.Error("a host name has made the server listen on other addresses")
+	}
+	p.stop(syscall.SIGINT)
+	http.DefaultClient.CloseIdleConnections()
+
+	settings(`"` + second + `"`)
+	p.contains(p.start(), "reach the database at http://"+second)
+	if refuses(second, p.port, second, "GET /v1/api/healthcheck") || !refuses(second, p.port, "tunnel.example", "GET /") {
+		t.Error("the server does not follow the new list")
 	}
 }

@@ -20,7 +20,7 @@ import (
 const parentVariable = "KALAM_DEV_PROJECT"
 
 // runApp installs the project's packages if needed, and runs its dev script to the end.
-func (o *Options) runApp(ctx context.Context, url, password string) error {
+func (o *Options) runApp(ctx context.Context, url, pageURL, password string) error {
 	path := filepath.Join(o.Project, packageFile)
 	if os.Getenv("npm_lifecycle_event") == "dev" && sameFile(os.Getenv("npm_package_json"), path) {
 		return nil // the script has started this process
@@ -48,7 +48,7 @@ func (o *Options) runApp(ctx context.Context, url, password string) error {
 	if err != nil {
 		return err
 	}
-	env = append(env, "KALAM_URL="+url, "VITE_KALAM_URL="+url, "KALAM_PASSWORD="+password,
+	env = append(env, "KALAM_URL="+url, "VITE_KALAM_URL="+pageURL, "KALAM_PASSWORD="+password,
 		parentVariable+"="+o.Project,
 		"PATH="+os.Getenv("PATH")+string(os.PathListSeparator)+filepath.Dir(program))
 	manager := packageManager(o.Project)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,6 +34,7 @@ type database struct {
 	login  *client.Tokens
 
 	consoleNote string // the console's address, or how to turn it on
+	lanAddress  string // at which other devices reach the public port; "" for none
 }
 
 func (d *database) url() string { return "http://localhost:" + strconv.Itoa(d.port) }
@@ -45,20 +47,21 @@ func (d *database) configure(ctx context.Context, port int) error {
 		return err
 	}
 	d.login = nil // auth.jwt_secret may have changed
-	var origins []string
+	var origins, hosts []string
 	var publicDir string
 	var configured, consolePort int
 	var hasConsole bool
 	for name, to := range map[string]any{
 		"auth.allowed_origins": &origins, "server.public_dir": &publicDir, "server.port": &configured,
-		"console.enabled": &hasConsole, "console.port": &consolePort,
+		"console.enabled": &hasConsole, "console.port": &consolePort, "server.dev_hosts": &hosts,
 	} {
 		if err := json.NewDecoder(strings.NewReader(settings[name])).Decode(to); err != nil {
 			return fmt.Errorf("read the setting %s: %w", name, err)
 		}
 	}
 	d.env = []string{"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=500ms", "KALAMDB_AUTH_RESTORE_WAIT=0s",
-		"KALAMDB_AUTH_ALLOWED_ORIGINS=" + strings.Join(append(origins, "loopback"), ",")}
+		"KALAMDB_AUTH_ALLOWED_ORIGINS=" + strings.Join(append(origins, "loopback"), ","),
+		"KALAMDB_SERVER_DEV_HOSTS=" + strings.Join(append(hosts, "loopback"), ",")}
 	if !exists(publicDir) { // the app has not been built yet
 		d.env = append(d.env, "KALAMDB_SERVER_PUBLIC_DIR=")
 	}
@@ -66,6 +69,10 @@ func (d *database) configure(ctx context.Context, port int) error {
 		if err := d.choosePort(cmp.Or(port, configured, 8080), port != 0); err != nil {
 			return err
 		}
+	}
+	if d.lanAddress = ownAddress(hosts); d.lanAddress != "" {
+		fmt.Fprintf(d.log, "warning: because of server.dev_hosts, everybody on this network can reach "+
+			"the database at %s, without TLS\n", d.pageURL())
 	}
 	d.consoleNote = fmt.Sprintf("console at http://localhost:%d/console", cmp.Or(consolePort, d.port))
 	if !hasConsole {
@@ -128,6 +135,9 @@ func (d *database) restart(ctx context.Context, public bool) (err error) {
 		Log: problemLog{d.log}}
 	if public {
 		o.Port = d.port
+	}
+	if public && d.lanAddress != "" {
+		o.Env = append(slices.Clone(d.env), "KALAMDB_SERVER_HOST=0.0.0.0")
 	}
 	if d.server, err = localserver.Start(ctx, o); err != nil {
 		return err

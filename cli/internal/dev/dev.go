@@ -99,13 +99,13 @@ func (s *session) run(ctx context.Context) error {
 	if err := s.update(ctx); err != nil {
 		return err
 	}
-	url, password := s.db.url(), s.db.server.Password
+	url, pageURL, password := s.db.url(), s.db.pageURL(), s.db.server.Password
 	s.printf("database ready at %s; save %s to change it, and press Ctrl-C to stop\n"+
 		"%s; root's password is in %s",
 		url, schemaFile, s.db.consoleNote, s.db.dir.path("data", "root_password"))
 	if !s.NoApp {
 		wg.Go(func() {
-			if err := s.runApp(ctx, url, password); err != nil && ctx.Err() == nil {
+			if err := s.runApp(ctx, url, pageURL, password); err != nil && ctx.Err() == nil {
 				s.printf("%v; the database keeps running, and restarting kalam dev tries again", err)
 			}
 		})

@@ -1,7 +1,7 @@
 // Package localserver runs kalamdb-server as a child process, for a project or as a temporary copy.
 //
-// A server listens only on loopback, and has no peers or scheduled backups, whatever its settings
-// say. It does not receive the terminal's Ctrl-C, and stops when this process ends. Each Server
+// A server listens only on loopback, and has no peers or scheduled backups, whatever the project
+// says. It does not receive the terminal's Ctrl-C, and stops when this process ends. Each Server
 // owns one goroutine, which Close waits for.
 package localserver
 
@@ -155,7 +155,7 @@ func Find() (string, error) {
 }
 
 // listeningLine matches what the server logs once it serves statements.
-var listeningLine = regexp.MustCompile(`\blistening\W+http\W+(http://127\.0\.0\.1:\d+)`)
+var listeningLine = regexp.MustCompile(`\blistening\W+http\W+http://\S+:(\d+)`)
 
 // watch copies the log until the server exits, and sends its URL to listening.
 func (s *Server) watch(log io.Reader, to io.Writer, listening chan<- string) {
@@ -168,7 +168,7 @@ func (s *Server) watch(log io.Reader, to io.Writer, listening chan<- string) {
 		s.lastLine = strings.TrimSpace(line)
 		_, _ = io.WriteString(to, line) // the server must keep running without a log
 		if match := listeningLine.FindStringSubmatch(line); match != nil && listening != nil {
-			listening <- match[1]
+			listening <- "http://127.0.0.1:" + match[1]
 			listening = nil
 		}
 	}

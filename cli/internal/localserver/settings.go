@@ -28,7 +28,7 @@ var temporarySettings = []string{
 	"KALAMDB_STORAGE_ENGINE=memory", "KALAMDB_SERVER_DRILL=true",
 	"KALAMDB_SERVER_PUBLIC_DIR=", "KALAMDB_CONSOLE_PORT=0", "KALAMDB_MYSQL_ENABLED=false",
 	"KALAMDB_AUTH_TRUSTED_USER_HEADER=false", "KALAMDB_AUTH_EMAIL_CODES=false",
-	"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=100ms",
+	"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=100ms", "KALAMDB_SERVER_DEV_HOSTS=loopback",
 }
 
 // envEntry matches a blank line, a comment or an assignment at the start of a .env text. The groups

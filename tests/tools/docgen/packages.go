@@ -57,7 +57,7 @@ var subjects = map[string][]subject{
 	"flows": {{"Packages", "."}},
 	"server": {
 		{"The process", "cmd app config logfile metrics servertest internal/mailer"},
-		{"Connections", "front certs caller internal/connlimit"},
+		{"Connections", "front certs caller internal/connlimit internal/devhost"},
 		{"Protocols", "httpapi ws uploads reply rowform sqljson internal/mysql internal/mcpserver"},
 		{"Web pages", "internal/console internal/hosting"},
 		{"Between nodes", "peer former internal/forwarded internal/nodecalls"},

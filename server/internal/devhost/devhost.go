@@ -1,0 +1,65 @@
+// Package devhost protects a development server from DNS rebinding.
+//
+// A web page can point its own name at 127.0.0.1, and then call the server as its own origin. The
+// Host header of those requests still has the page's name, so the server refuses unknown names.
+//
+// The package keeps no state and starts no goroutines.
+package devhost
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/server/reply"
+)
+
+// Enable, as an entry of server.dev_hosts, turns the check on without --dev. kalam dev adds it.
+const Enable = "loopback"
+
+// nameOf returns a Host header in lower case, without its port and brackets.
+func nameOf(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return strings.ToLower(strings.Trim(host, "[]"))
+}
+
+// IsLoopback reports whether a Host header is localhost or a loopback address.
+func IsLoopback(host string) bool {
+	name := nameOf(host)
+	addr, err := netip.ParseAddr(name)
+	return name == "localhost" || err == nil && addr.Unmap().IsLoopback()
+}
+
+var hostName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+
+// Validate returns an error for an entry of server.dev_hosts that no Host header can match.
+func Validate(entry string) error {
+	if _, err := netip.ParseAddr(entry); err != nil && !hostName.MatchString(entry) {
+		return fmt.Errorf("%q is not a host name or IP address; leave out the scheme and the port, "+
+			"as in 192.168.1.20", entry)
+	}
+	return nil
+}
+
+// Guard passes on only the requests whose Host is loopback or one of hosts, with any port.
+func Guard(next http.Handler, hosts []string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name := nameOf(r.Host)
+		if IsLoopback(r.Host) || slices.ContainsFunc(hosts, func(entry string) bool {
+			return entry != Enable && strings.EqualFold(entry, name)
+		}) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		err := fault.New(fault.PermissionDenied, "this development server does not accept requests "+
+			"for the host %.64q; use localhost, or add the host to server.dev_hosts", name)
+		_ = reply.ErrorStatus(w, http.StatusForbidden, err, reply.NoTook) // the client has gone
+	})
+}
