@@ -26,7 +26,7 @@ type rowsOf struct {
 }
 
 // top is the highest key of a user's rows, deleted ones included, that were written since
-// batch; of all of them when whole.
+// batch; of all of them when whole. It is cut to topBytes; see topPrefix.
 type top struct {
 	pk    []byte
 	batch uint64
@@ -35,6 +35,12 @@ type top struct {
 
 // maxTops is how many users a shard remembers, some 100 bytes each.
 const maxTops = 4096
+
+const topBytes = 64
+
+// topPrefix returns the part of a key that tops keep and compare. A key with a higher prefix is
+// higher itself, and for one with the same prefix the store is searched.
+func topPrefix(pk []byte) []byte { return pk[:min(len(pk), topBytes)] }
 
 func newTops() tops {
 	known, _ := simplelru.NewLRU[rowsOf, *top](maxTops, nil) // fails for a size below 1 only
@@ -45,7 +51,8 @@ func newTops() tops {
 // behind. v is the state before the open batch.
 func (s *shard) above(v *store.View, t *tableState, w *command.Write) (bool, error) {
 	k, ok := s.tops.known.Get(rowsOf{w.Table, w.User})
-	if !ok || bytes.Compare(w.PK, k.pk) <= 0 {
+	pk := topPrefix(w.PK)
+	if !ok || bytes.Compare(pk, k.pk) <= 0 {
 		return false, nil
 	}
 	if k.whole {
@@ -60,14 +67,14 @@ func (s *shard) above(v *store.View, t *tableState, w *command.Write) (bool, err
 	}
 	k.whole = true
 	if found && bytes.Compare(last, k.pk) > 0 {
-		k.pk = last
+		k.pk = append(k.pk[:0], topPrefix(last)...)
 	}
-	return bytes.Compare(w.PK, k.pk) > 0, nil
+	return bytes.Compare(pk, k.pk) > 0, nil
 }
 
 // rose notes that a row was written under a key.
 func (s *shard) rose(table ident.TableID, user ident.UserID, pk []byte) {
-	key := rowsOf{table, user}
+	key, pk := rowsOf{table, user}, topPrefix(pk)
 	k, ok := s.tops.known.Get(key)
 	switch {
 	case !ok:

@@ -50,7 +50,7 @@ type swaps struct {
 func (s *swaps) add(ctx context.Context, m table.Moved) {
 	if s.list == nil {
 		s.list = make([]table.Moved, 0, s.most)
-		s.keys = make([]byte, 0, s.most*(len(m.PK)+1))
+		s.keys = make([]byte, 0, min(s.most*(len(m.PK)+1), swapBytes+len(m.PK)))
 	}
 	from := len(s.keys)
 	s.keys = append(s.keys, m.PK...)

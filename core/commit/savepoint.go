@@ -53,7 +53,7 @@ func (tx *Transaction) Undo(sp *Savepoint) {
 	}
 	tx.undo = slices.Delete(tx.undo, sp.undo, len(tx.undo))
 	tx.rows.Store(int64(tx.set.Len() + len(tx.locks)))
-	tx.bytes.Store(int64(tx.set.Bytes()))
+	tx.bytes.Store(int64(tx.set.Bytes() + tx.lockBytes))
 }
 
 // saveCondition lets a rollback restore a condition of a shard, before it is set to next.

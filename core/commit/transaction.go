@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -31,9 +32,10 @@ import (
 //
 // Its methods are called one after another, but for Size.
 type Transaction struct {
-	most  Size
-	set   writeset.Set
-	locks map[lockKey]command.Write
+	most      Size
+	set       writeset.Set
+	locks     map[lockKey]command.Write
+	lockBytes int // of the long keys in locks
 	// conditions are what has to hold in shards that are written to, and notes that go there.
 	conditions map[ident.ShardID]map[lockKey]command.Write
 	// reads are validated by the commit. A savepoint does not undo them.
@@ -97,9 +99,18 @@ func (tx *Transaction) Lock(t *ddl.Table, owner ident.UserID, pk []byte, seq clo
 	tx.locks[k] = command.Write{
 		Table: t.ID, Schema: t.Version, User: owner, Expect: seq, PK: []byte(k.pk),
 	}
+	size := 0
+	if len(pk) > keysize.Short {
+		size = len(pk)
+	}
+	tx.lockBytes += size
 	tx.rows.Add(1)
+	tx.bytes.Add(int64(size))
 	if tx.savepoints > 0 {
-		tx.undo = append(tx.undo, func() { delete(tx.locks, k) })
+		tx.undo = append(tx.undo, func() {
+			delete(tx.locks, k)
+			tx.lockBytes -= size
+		})
 	}
 }
 
@@ -179,7 +190,7 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 		tx.labelled = tx.labelled || st.Origin != nil && st.Origin.Label != ""
 		tx.set.Merge(planned.Writes)
 		tx.rows.Store(int64(tx.set.Len() + len(tx.locks)))
-		tx.bytes.Store(int64(tx.set.Bytes()))
+		tx.bytes.Store(int64(tx.set.Bytes() + tx.lockBytes))
 	}
 	if err := tx.remember(planned, repeatable); err != nil {
 		return Answer{}, err

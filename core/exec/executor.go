@@ -37,6 +37,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -55,6 +56,7 @@ type Limits struct {
 	TransactionBytes   int
 
 	BoundRows int // of one session; 0 means 1000
+	KeyBytes  int // of a new primary key, once encoded; 0 means 8 KiB
 }
 
 // Accounts knows for whom callers may act. core/auth.Service does.
@@ -141,6 +143,9 @@ func (l Limits) withDefaults() Limits {
 	}
 	if l.BoundRows == 0 {
 		l.BoundRows = 1000
+	}
+	if l.KeyBytes == 0 {
+		l.KeyBytes = keysize.Default
 	}
 	return l
 }

@@ -62,6 +62,8 @@ type Request struct {
 	Shard ident.ShardID
 	// SkipForeignKeys is foreign_key_checks = 0 for the server's own statements. It is not forwarded.
 	SkipForeignKeys bool
+	// LongKeys lifts Limits.KeyBytes, for rows that were stored before. It is not forwarded.
+	LongKeys bool
 
 	// Remote is the client's address for the audit log, "" when not known.
 	Remote string
@@ -150,7 +152,7 @@ func (req *Request) internal() dispatch.Request {
 		OneStatement: req.OneStatement, Shard: req.Shard, SkipForeignKeys: req.SkipForeignKeys,
 		Remote: req.Remote, Called: req.Called, Depth: req.Depth, Trace: req.Trace,
 		Attached: req.Attached, MySQL: req.MySQL, Hosted: req.Hosted, Progress: req.Progress,
-		Label: req.Label, DryRun: req.DryRun,
+		Label: req.Label, DryRun: req.DryRun, LongKeys: req.LongKeys,
 	}
 	out.Batch = slices.Grow(out.Batch, len(req.Batch))
 	for _, q := range req.Batch {
@@ -167,7 +169,7 @@ func exported(req *dispatch.Request) Request {
 		OneStatement: req.OneStatement, Shard: req.Shard, SkipForeignKeys: req.SkipForeignKeys,
 		Remote: req.Remote, Called: req.Called, Depth: req.Depth, Trace: req.Trace,
 		Attached: req.Attached, MySQL: req.MySQL, Hosted: req.Hosted, Progress: req.Progress,
-		Label: req.Label, DryRun: req.DryRun,
+		Label: req.Label, DryRun: req.DryRun, LongKeys: req.LongKeys,
 	}
 	for _, q := range req.Batch {
 		out.Batch = append(out.Batch, Query(q))

@@ -370,6 +370,9 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
+	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth { // an erasure must not fail
+		env.MaxKeyBytes = r.x.limits.KeyBytes
+	}
 	env.Memory, env.Usage = &r.memory, r.usage
 	r.session.ShowInsertID(env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated

@@ -1,12 +1,14 @@
 package flush
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -35,7 +37,8 @@ func (f *shardFlush) examine(ctx context.Context, id ident.UserID) (*hotOwner, e
 		return &hotOwner{id: id}, err
 	}
 	o := owners[0]
-	if o.read >= minCachedRows {
+	if o.read >= minCachedRows && len(o.keepFrom) <= keysize.Short {
+		o.keepFrom = bytes.Clone(o.keepFrom) // its buffer may have held longer keys
 		f.largeOwners.put(key, cachedOwner{*o, f.rule, f.next.Seq})
 	}
 	return o, ctx.Err()

@@ -10,12 +10,14 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 // Import has the rows and files of an archive be an owner's.
@@ -29,6 +31,8 @@ type Import struct {
 	Author ident.UserID `json:"author,omitempty"`
 	// BoundUser is the user whose grants and policies apply, or "" if none do.
 	BoundUser ident.UserID `json:"bound_user,omitempty"`
+	// LongKeys lifts limits.key_size, because this server has written the archive or a dba imports it.
+	LongKeys bool `json:"long_keys,omitempty"`
 }
 
 // imported is what was taken in so far.
@@ -90,14 +94,33 @@ func (o *Owners) Uploaded(ctx context.Context, id session.Identity, name string)
 func (o *Owners) Import(
 	ctx context.Context, id session.Identity, to ident.UserID, from files.Kept,
 ) (job.Record, error) {
+	exported, err := o.isOwnExport(from)
+	if err != nil {
+		return job.Record{}, err
+	}
 	i := Import{Owner: to, By: id.Caller, Archive: from, ID: o.Gen.ULID(),
-		Author: requiredAuthor(id, to), BoundUser: importingUser(id, to)}
+		Author: requiredAuthor(id, to), BoundUser: importingUser(id, to),
+		LongKeys: exported || access.Manages(id.Role)}
 	doc, err := json.Marshal(i)
 	if err != nil {
 		return job.Record{}, fault.Wrap(fault.Internal, err, "start an import")
 	}
 	return o.Jobs.Start(applied.Mark(ctx), job.Request{Kind: job.Import, Owner: i.By,
 		Params: map[string]string{importOf: string(doc)}})
+}
+
+// isOwnExport reports whether an archive has the content of an export that this server still lists.
+// Uploads are listed as exports too, but no job has made them.
+func (o *Owners) isOwnExport(archive files.Kept) (found bool, err error) {
+	v := o.DB.View()
+	defer v.Release()
+	err = catalog.KeptExports.Each(o.DB, v, func(decode func(any) error) error {
+		var e Export
+		err := decode(&e)
+		found = found || e.Job != "" && e.Archive != nil && e.Archive.Sum == archive.Sum
+		return err
+	})
+	return found, err
 }
 
 func (o *Owners) runImport(ctx context.Context, w *job.Work) error {
@@ -134,7 +157,7 @@ func (o *Owners) runCopy(ctx context.Context, w *job.Work) error {
 	}
 	return o.take(ctx, w, Import{Owner: ident.UserID(w.Params[copyTo]), By: w.Owner,
 		Archive: archive, ID: w.Params[exportID], Author: ident.UserID(w.Params[copyAuthor]),
-		BoundUser: ident.UserID(w.Params[copyBoundUser])})
+		BoundUser: ident.UserID(w.Params[copyBoundUser]), LongKeys: true})
 }
 
 func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {

@@ -296,6 +296,7 @@ func (m *tableImport) tryInsert(ctx context.Context, rows [][]value.Value) error
 	}
 	req := exec.Request{Batch: []exec.Query{{SQL: "BEGIN"}, m.insertOf(rows), {SQL: "ROLLBACK"}}}
 	req.SkipForeignKeys = true // the parents are not stored yet; see checkParents
+	req.LongKeys = m.from.LongKeys
 	err := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 	// These two come after the constraints: the files are not stored yet, and the real INSERT is
 	// not subject to the limits of a transaction.
@@ -336,7 +337,7 @@ func (m *tableImport) insertMissing(ctx context.Context, rows [][]value.Value) e
 	for len(rows) > 0 {
 		q := m.insertOf(rows)
 		req := exec.Request{SQL: q.SQL, Params: q.Params, SkipForeignKeys: m.cyclic,
-			RequestID: rand.Text(), Depth: importmark.Owner}
+			RequestID: rand.Text(), Depth: importmark.Owner, LongKeys: m.from.LongKeys}
 		refusal := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 		if !fault.Is(refusal, fault.DuplicateKey) {
 			return refusal

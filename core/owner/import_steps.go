@@ -95,7 +95,7 @@ func (o *Owners) withImport(ctx context.Context, i *Import, f func(*importRun) e
 	defer unlock()
 	r := &importRun{Owners: o, id: cmp.Or(i.ID, i.Archive.Sum),
 		Import: ownerdata.Import{Owner: i.Owner, Author: i.Author, BoundUser: i.BoundUser,
-			FileIDs: make(map[ownerdata.FileID]string)}}
+			LongKeys: i.LongKeys, FileIDs: make(map[ownerdata.FileID]string)}}
 	if r.Began, r.BeganAt, err = o.Files.Checkpoint(r.Owner, r.id); err != nil {
 		return err
 	}

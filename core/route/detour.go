@@ -19,7 +19,8 @@ type detourFinder interface {
 func (r *Router) runAroundBrokenLink(
 	ctx context.Context, id session.Identity, req *exec.Request, sink exec.Sink,
 ) error {
-	startsHere := len(req.Attached) > 0 || req.Bind || req.OneStatement || req.SkipForeignKeys
+	startsHere := len(req.Attached) > 0 || req.Bind || req.OneStatement || req.SkipForeignKeys ||
+		req.LongKeys
 	finder, ok := r.opts.Wire.(detourFinder)
 	if !ok || id.Acting() == "" && id.Group == "" || startsHere {
 		return r.opts.Here.Run(ctx, id, *req, sink)

@@ -37,6 +37,7 @@ var checks = []struct {
 	{"flows", flows},
 	{"models", models},
 	{"old definitions", oldDefinitions},
+	{"long keys", longKeys},
 	{"clock", clocks},
 	{"settings", settings},
 	{"strangers", strangers},

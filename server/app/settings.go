@@ -76,6 +76,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			TransactionRows:    c.Limits.TransactionRows,
 			TransactionBytes:   int(c.Limits.TransactionSize),
 			BoundRows:          c.Live.BoundRows,
+			KeyBytes:           int(c.Limits.KeySize),
 		},
 		SQL: engine.SQLOptions{MaxMemoryBytes: int64(c.Limits.StatementMemory), Logger: log},
 		Live: live.Options{

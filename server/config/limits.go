@@ -13,6 +13,7 @@ type Limits struct {
 	TransactionTimeout time.Duration
 	TransactionRows    int
 	TransactionSize    Size
+	KeySize            Size
 
 	Memory           Size
 	StatementMemory  Size
@@ -50,6 +51,10 @@ var limitsSettings = []Setting{
 	{Section: "limits", Key: "transaction_size", Default: "16MiB", Min: int64(KiB),
 		Doc:   "Maximum amount of data that a transaction can write.",
 		field: func(c *Config) any { return &c.Limits.TransactionSize }},
+	{Section: "limits", Key: "key_size", Default: "8KiB", Min: int64(4 * KiB),
+		Doc: "Maximum encoded size of a new primary key. Longer keys that are already stored keep " +
+			"working. The store holds many keys in memory, so keys of megabytes can exhaust it.",
+		field: func(c *Config) any { return &c.Limits.KeySize }},
 	{Section: "limits", Key: "statement_memory", Default: "256MiB", Min: int64(MiB),
 		Doc:   "Maximum memory that a statement can use.",
 		field: func(c *Config) any { return &c.Limits.StatementMemory }},

@@ -44,7 +44,7 @@ var liveSettings = []Setting{
 		field: func(c *Config) any { return &c.Live.Groups }},
 	{Section: "live", Key: "bound_rows", Default: "1000", Min: 1,
 		Doc: "Maximum number of stream rows bound to one WebSocket. Bound rows disappear when the " +
-			"connection closes.",
+			"connection closes. A row counts once for each 256 bytes of its primary key.",
 		field: func(c *Config) any { return &c.Live.BoundRows }},
 	{Section: "live", Key: "queue_messages", Default: "1024", Min: 1,
 		Doc: "Maximum number of changes queued for one live query. Above it, the live query either " +

@@ -515,7 +515,7 @@ var systemTables = []*ddl.Table{
 		columnDef{"user_id", value.Text, "user who started the transaction"},
 		columnDef{"started_at", value.Timestamp, "when the transaction started"},
 		columnDef{"rows", value.Int64, "number of rows written or locked"},
-		columnDef{"bytes", value.Int64, "number of bytes written"}),
+		columnDef{"bytes", value.Int64, "number of bytes written, plus long keys of locked rows"}),
 	systemTable(system.UpgradeWarnings, "Definitions from earlier releases that now fail, may have "+
 		"changed their meaning, or still guess where a conversion fails. Defining one again removes "+
 		"it from the list.", 2,

@@ -91,6 +91,8 @@ type Env struct {
 	// Target is the owner whose rows an UPDATE or DELETE of ns.*.t changes in this execution.
 	Target ident.UserID
 
+	// MaxKeyBytes limits the encoded size of new primary keys, unless it is 0.
+	MaxKeyBytes int
 	// Verify makes a write look up every key that it would otherwise assume; see Result.Assumed.
 	Verify bool
 	// Binds is set if the written rows will be deleted when the caller's connection ends.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"hash/maphash"
 	"sync"
 	"time"
 
@@ -40,21 +41,24 @@ type tombstoneTracker struct {
 	due  chan wastefulRange // a report is dropped if one is waiting
 	stop context.CancelFunc // ends compactTombstones
 
+	seed  maphash.Seed
 	mu    sync.Mutex
-	steps map[string]int // by the bound at which the scans start
+	steps map[uint64]int // by a hash of the bound at which the scans start, which can be very long
 }
 
 func newTombstoneTracker() *tombstoneTracker {
-	return &tombstoneTracker{due: make(chan wastefulRange, 1), steps: make(map[string]int)}
+	return &tombstoneTracker{due: make(chan wastefulRange, 1), seed: maphash.MakeSeed(),
+		steps: make(map[uint64]int)}
 }
 
 func (t *tombstoneTracker) report(start []byte, r wastefulRange) {
+	hash := maphash.Bytes(t.seed, start)
 	t.mu.Lock()
 	if len(t.steps) >= maxWastefulRanges {
 		clear(t.steps)
 	}
-	r.steps += t.steps[string(start)]
-	t.steps[string(start)] = r.steps
+	r.steps += t.steps[hash]
+	t.steps[hash] = r.steps
 	t.mu.Unlock()
 	if r.steps >= compactionSteps {
 		r.lo, r.hi = bytes.Clone(r.lo), bytes.Clone(r.hi)
@@ -68,8 +72,8 @@ func (t *tombstoneTracker) report(start []byte, r wastefulRange) {
 func (t *tombstoneTracker) forget(r wastefulRange) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.steps, string(r.lo))
-	delete(t.steps, string(r.hi))
+	delete(t.steps, maphash.Bytes(t.seed, r.lo))
+	delete(t.steps, maphash.Bytes(t.seed, r.hi))
 }
 
 // wastedSteps returns the steps of the iterator so far that did not lead to a key.

@@ -2,6 +2,7 @@
 package all
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -58,6 +59,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -186,6 +188,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Rewriter: rewrite.New(rewrite.Dependencies{
 			Tables: p.Tables, Catalog: p.Catalog, Machine: p.Machine, Nodes: p.Nodes, Cold: p.Cold,
 			SQL: expressions, Gen: p.Gen, Now: p.Now, Followers: p.followers,
+			MaxKeyBytes: cmp.Or(limits.KeyBytes, keysize.Default),
 		}),
 	})
 	p.Wiring.HasRowsOfOthers = changes.Verifier.HasRowsOfActiveOthers

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
@@ -220,12 +221,32 @@ func (w *writer) insertNew(pk []byte, vals []value.Value) error {
 		return fault.New(fault.DuplicateKey, "table %s already has a row with %s",
 			w.def.FullName(), w.keyText(vals)).WithMySQLMessage(w.def.DuplicateEntry("PRIMARY", key))
 	}
+	if err := w.checkKeySize(pk); err != nil {
+		return err
+	}
 	if !w.res.Assumed {
 		if err := w.checkUnique(pk, vals); err != nil {
 			return err
 		}
 	}
 	return w.add(row.Insert, pk, vals, &old)
+}
+
+// checkKeySize refuses a key that is too long, unless it is stored. Then the statement or its
+// transaction has deleted its row, or the commit reports the duplicate.
+func (w *writer) checkKeySize(pk []byte) error {
+	tooLong := keysize.Check(pk, w.x.Env.MaxKeyBytes, w.def)
+	if tooLong == nil || w.ownWrite(pk) != nil {
+		return nil
+	}
+	if w.res.Assumed {
+		rec, found, err := w.source.Store.Peek(w.x.Env.View, w.source.Owner, pk)
+		if err != nil || found && w.source.Live(&rec) {
+			return err
+		}
+	}
+	w.suspect(w.def.PrimaryKey)
+	return tooLong
 }
 
 func (w *writer) remove(old *storedRow) error { return w.add(row.Delete, old.pk, old.vals, old) }

@@ -258,6 +258,7 @@ func (c *Cursor) load() bool {
 		}
 	case !rec.Deleted:
 		f.Env.Lock(spec.Table.Stored(), c.owner.Owner, pk, rec.Seq)
+		c.chargeLock(pk)
 	}
 	if spec.system {
 		SetSystemColumns(c.regs, rec.Seq, rec.Deleted)

@@ -1,5 +1,7 @@
 package scan
 
+import "github.com/kalamdb/kalamdb-go/internal/records/keysize"
+
 // LockRow locks the current row for Env.LockRow once it has passed the filters, and reports
 // whether the statement may use it.
 func (c *Cursor) LockRow() bool { return c.lockKey == nil || c.lockCurrentRow() }
@@ -8,8 +10,18 @@ func (c *Cursor) lockCurrentRow() bool {
 	pk := c.lockKey
 	c.lockKey = nil
 	locked, err := c.frame.Env.LockRow(c.spec.Table.Stored(), c.owner.Owner, pk, c.lockSeq)
-	c.frame.Fail(err)
+	if c.frame.Fail(err); locked {
+		c.chargeLock(pk)
+	}
 	return locked && err == nil
+}
+
+// chargeLock charges the two copies that a lock keeps of a long key. The transaction takes them
+// over only when the statement has ended.
+func (c *Cursor) chargeLock(pk []byte) {
+	if len(pk) > keysize.Short {
+		c.frame.Grow(2 * len(pk))
+	}
 }
 
 // awaitKey calls Env.AwaitKey if a span is a single key of a row that the statement would lock.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -283,4 +284,26 @@ func TestFill_resumesAfterTheCap(t *testing.T) {
 	f.awaitFilled(bob, "notes")
 	f.wantSent("text", 180)
 	f.Want(root, "alice bob 360", "SELECT MIN(user_id), MAX(user_id), SUM(input_tokens) FROM system.model_usage")
+}
+
+// The rows that wait for one payer have more long keys than the filler holds.
+func TestFill_longKeysAreSkippedNotLost(t *testing.T) {
+	f := start(t, engine.Options{Limits: exec.Limits{KeyBytes: 2 << 20}})
+	f.Run(root, "CREATE SHARED TABLE app.wide (id TEXT PRIMARY KEY, body TEXT, e EMBEDDING(8) EMBED body USING mini)")
+	held := make(chan struct{})
+	release := sync.OnceFunc(func() { close(held) })
+	defer release()
+	f.provider.OnRequest(func(modeltest.Request) *modeltest.Failure {
+		<-held
+		return nil
+	})
+	f.Run(root, "INSERT INTO app.wide (id, body) WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 "+
+		"FROM s WHERE i < 12) SELECT CONCAT(i, REPEAT('k', IF(i < 12, 1048576, 1))), IF(i < 12, 'long', 'short') FROM s")
+	f.await("the first batch", func() bool { return f.sent("short") == 1 })
+	f.wantSent("long", 8)
+	release()
+	f.await("the skipped rows", func() bool {
+		f.pass(time.Minute)
+		return f.unfilled(root, "wide") == 0
+	})
 }

@@ -88,6 +88,7 @@ type Filler struct {
 
 	filled, refused int64
 	heldVectors     int // at least the number that pending rows hold
+	longKeyBytes    int // at least the size of their long keys
 }
 
 // modelState is the recent history of a model's calls.
@@ -161,6 +162,7 @@ func (f *Filler) run(ctx context.Context) error {
 			}
 			c.failures, busy = 0, busy || progressed
 		}
+		f.recountLongKeys()
 		f.publishStatus()
 		f.saveCursors(ctx)
 	}

@@ -227,7 +227,7 @@ func (c *column) readChanges(
 	if err := changes.Close(); err != nil {
 		return false, err
 	}
-	err = c.eachUnfilled(ctx, v, q.owner, keys, func(r *unfilledRow) { c.track(q, r) })
+	err = c.eachUnfilled(ctx, v, q.owner, keys, func(r *unfilledRow) { c.admit(q, r, false) })
 	if err == nil {
 		q.cursor, q.hasChanges = cursor, more
 	}
@@ -250,7 +250,7 @@ func (c *column) scanRows(
 			return err
 		}
 		if r != nil {
-			c.track(q, r).scanned = true
+			c.admit(q, r, true)
 		}
 	}
 	q.scanning = scan.Err() != nil

@@ -41,7 +41,7 @@ type Request struct {
 	Progress  *sessionwire.Progress
 	Shard     ident.ShardID
 
-	Atomic, JSONParams, Retry, Bind, OneRead, OneStatement, SkipForeignKeys, DryRun bool
+	Atomic, JSONParams, Retry, Bind, OneRead, OneStatement, SkipForeignKeys, DryRun, LongKeys bool
 
 	// As and Group are those of the sender's identity, which EXECUTE does not change.
 	As    ident.UserID

@@ -55,8 +55,8 @@ func (w *CommitWait) Enter(writes *writeset.Set) bool {
 		if !w.locksRows || one.Op == row.Insert {
 			continue
 		}
-		req := locktable.Request{Mode: locktable.Intent,
-			Key: locktable.Key{Kind: locktable.Row, Table: id.table, Owner: id.owner, Name: string(one.PK)}}
+		req := locktable.Request{Mode: locktable.Intent, Key: locktable.Key{Kind: locktable.Row,
+			Table: id.table, Owner: id.owner, Name: lockName(one.PK)}}
 		if w.holder.Try(req) == locktable.Blocked && w.left > 0 {
 			return w.block(req)
 		}

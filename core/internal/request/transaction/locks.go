@@ -2,6 +2,7 @@ package transaction
 
 import (
 	"bytes"
+	"crypto/sha256"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -11,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -171,8 +173,17 @@ func (l *Locks) use(def *ddl.Table, owner ident.UserID) *usedTable {
 
 func (t *usedTable) request(kind locktable.Kind, name []byte, mode locktable.Mode,
 ) locktable.Request {
-	key := locktable.Key{Kind: kind, Table: t.def.ID, Owner: t.owner, Name: string(name)}
+	key := locktable.Key{Kind: kind, Table: t.def.ID, Owner: t.owner, Name: lockName(name)}
 	return locktable.Request{Key: key, Mode: mode, Permit: t.permit}
+}
+
+// lockName replaces a long key by its hash, because all locks are charged the same memory.
+func lockName(key []byte) string {
+	if len(key) <= keysize.Short {
+		return string(key)
+	}
+	hash := sha256.Sum256(key)
+	return string(hash[:])
 }
 
 func (r *lockedRow) request(mode locktable.Mode) locktable.Request {

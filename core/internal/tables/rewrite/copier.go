@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -163,6 +164,9 @@ func (c *copier) add(
 	v *store.View, owner ident.UserID, pk []byte, seq clock.Seq, vals []value.Value,
 ) error {
 	newKey := c.target.KeyOf(vals)
+	if err := c.checkKeySize(c.target, pk, newKey); err != nil {
+		return err
+	}
 	key := row.Key(owner, newKey)
 	entries, err := c.target.Entries(vals)
 	if err != nil {
@@ -195,6 +199,17 @@ func (c *copier) add(
 		Seq: seq, Schema: c.target.Version, Codec: c.target.Codec, Payload: payload,
 	}))
 	c.place.Rows++
+	return nil
+}
+
+// checkKeySize returns a [*Misfit] if a row's key grows, and is then beyond the limit.
+func (r *Rewriter) checkKeySize(target *ddl.Table, oldKey, newKey []byte) error {
+	if len(newKey) <= len(oldKey) {
+		return nil
+	}
+	if err := keysize.Check(newKey, r.MaxKeyBytes, target); err != nil {
+		return misfit(err)
+	}
 	return nil
 }
 

@@ -49,6 +49,8 @@ type Dependencies struct {
 	SQL     Evaluator  // nil if the query engine is none, which refuses rewrites
 	Gen     *clock.Generator
 	Now     func() time.Time
+	// MaxKeyBytes limits the primary keys that a rewrite makes longer, unless it is 0.
+	MaxKeyBytes int
 	// Followers returns nil in a program without flows.
 	Followers func() Followers
 }

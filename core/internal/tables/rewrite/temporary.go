@@ -38,6 +38,9 @@ func (r *Rewriter) CopyTemporary(
 			return err
 		}
 		vals, err := c.row(ctx, nil, "", c.old, number)
+		if err == nil {
+			err = r.checkKeySize(c.target, w.PK, c.target.KeyOf(vals))
+		}
 		if m, ok := err.(*Misfit); ok {
 			m.Key = keyText(t, c.old)
 		}
