@@ -150,7 +150,8 @@ func ParseUserID(s string) (UserID, error) {
 	return UserID(id), err
 }
 
-// parseOwner validates the id of a user or of a group, which what says.
+// parseOwner validates the id of a user or of a group, which what says. It returns a copy, because
+// ids are kept in many places, and s may be a small part of a large request.
 func parseOwner(what, s string) (string, error) {
 	bad := func(why string) (string, error) {
 		return "", fault.New(fault.InvalidParameter, "%s id %q %s",
@@ -176,7 +177,7 @@ func parseOwner(what, s string) (string, error) {
 	if reservedUsers[strings.ToLower(s)] {
 		return bad("is reserved")
 	}
-	return s, nil
+	return strings.Clone(s), nil
 }
 
 // reservedUsers stand for something else where an id can stand, as in

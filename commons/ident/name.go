@@ -84,7 +84,7 @@ func parseName(what, s, forbidden string) (string, error) {
 			return bad("must not contain %+q; choose another name", r)
 		}
 	}
-	return strings.ToLower(s), nil
+	return strings.Clone(strings.ToLower(s)), nil // see parseOwner
 }
 
 // IsPlainName reports whether s consists of 1 to [MaxName] ASCII letters, digits and underscores,
