@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -112,7 +113,7 @@ type Service struct {
 	mu       sync.Mutex
 	verified *lru.Cache[[sha256.Size]byte, time.Time]
 	checking map[[sha256.Size]byte]chan struct{} // closed when it is checked; guarded by mu
-	tokens   *lru.Cache[string, *claims]         // whose signature was checked
+	tokens   *textcache.Cache[string, *claims]   // whose signature was checked
 
 	repeats            repeats
 	repeatsPausedUntil atomic.Int64 // in Unix seconds; see repeatsPause
@@ -143,10 +144,8 @@ func New(accounts Accounts, opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := lru.New[string, *claims](cacheSize)
-	if err != nil {
-		return nil, err
-	}
+	tokens := textcache.New[string](textcache.Options[*claims]{Bytes: tokenCacheBytes,
+		MaxEntryBytes: maxCachedTokenBytes})
 	s := &Service{
 		opts: opts, accounts: accounts, hasher: newHasher(opts.ConcurrentHashes),
 		verified: verified, tokens: tokens,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 type sourceKey struct{}
@@ -109,7 +110,7 @@ func (g *guesses) score(s source, ok bool) (slowed bool, err error) {
 	if slowed = f.count >= g.opts.FailuresBeforeLock; slowed {
 		f = failure{until: g.opts.Now().Add(g.opts.LockFor)}
 	}
-	g.sources.Add(s, f)
+	g.sources.Add(textcache.Copy(s), f)
 	return slowed, nil
 }
 

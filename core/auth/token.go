@@ -48,6 +48,8 @@ type claims struct {
 	all          tokenclaim.Set
 	secondFactor bool
 
+	user ident.UserID // Subject
+
 	cachedLogin string // the result of login, once the token is cached
 }
 
@@ -80,8 +82,11 @@ func (s *Service) sign(c *claims) (string, error) {
 	return signed, nil
 }
 
-// maxCachedToken bounds the tokens whose check is remembered, in bytes.
-const maxCachedToken = 2 << 10
+// The memory of all tokens whose check is remembered, and of a single one with its claims.
+const (
+	tokenCacheBytes     = 24 << 20
+	maxCachedTokenBytes = 16 << 10
+)
 
 // parse checks signature and time of a token. A signature that was good stays
 // good, so it is checked once; the time is looked at each time.
@@ -95,16 +100,19 @@ func (s *Service) parse(text, typ string) (*claims, ident.UserID, error) {
 		if err := s.checkToken(text, c, s.keys); err != nil {
 			return nil, "", err
 		}
+		var err error
+		if c.user, err = ident.ParseUserID(c.Subject); err != nil {
+			return nil, "", errToken
+		}
 	}
-	id, err := ident.ParseUserID(c.Subject)
-	if err != nil || c.Type != typ {
+	if c.Type != typ {
 		return nil, "", errToken
 	}
-	if !known && len(text) <= maxCachedToken {
+	if !known {
 		c.cachedLogin = c.login()
-		s.tokens.Add(strings.Clone(text), c)
+		s.tokens.Put(c.user, text, c)
 	}
-	return c, id, nil
+	return c, c.user, nil
 }
 
 func (s *Service) checkToken(text string, c *claims, keys any) error {

@@ -4,11 +4,10 @@ import (
 	"context"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -28,7 +27,7 @@ type Accounts struct {
 	Erased func(id ident.UserID) (*ddl.User, error)
 
 	tables *Tables
-	known  *lru.Cache[ident.UserID, *account]
+	known  *textcache.Cache[ident.UserID, *account]
 }
 
 // account is an account as it was at seq. That there is none is kept too:
@@ -41,17 +40,17 @@ type account struct {
 	seen atomic.Uint64
 }
 
-// maxAccounts bounds the accounts that are kept decoded: each request of a
+// accountCacheBytes bounds the accounts that are kept decoded: each request of a
 // user looks at theirs.
-const maxAccounts = 10_000
+const accountCacheBytes = 16 << 20
 
 var errAccountsIncomplete = fault.New(fault.NoQuorum, "this node is catching up with its cluster, "+
 	"or has left it, and lacks some accounts; try again, or use another node")
 
 // NewAccounts returns the accounts that the system group has.
 func NewAccounts(t *Tables) (*Accounts, error) {
-	cache, err := lru.New[ident.UserID, *account](maxAccounts)
-	return &Accounts{tables: t, known: cache}, err
+	cache := textcache.New[ident.UserID](textcache.Options[*account]{Bytes: accountCacheBytes})
+	return &Accounts{tables: t, known: cache}, nil
 }
 
 // Over returns the accounts written through other tables of the system group; see Tables.Over.
@@ -101,7 +100,7 @@ func (a *Accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
 	}
 	kept = &account{user: u, seq: seq}
 	kept.seen.Store(changes)
-	a.known.Add(id, kept)
+	a.known.Put("", id, kept)
 	return u, seq, nil
 }
 

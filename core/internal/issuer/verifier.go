@@ -10,15 +10,15 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 // MaxLeeway is the largest allowed [Options.Leeway].
@@ -26,12 +26,10 @@ const MaxLeeway = 5 * time.Minute
 
 const defaultLeeway = 30 * time.Second
 
-// Verified tokens are cached in two classes of size, which bounds their text and claims to 63 MiB.
 const (
-	smallTokenBytes = 2 << 10
-	smallTokens     = 10_000
-	maxTokenBytes   = 16 << 10
-	largeTokens     = 1_000
+	maxTokenBytes = 16 << 10
+	// tokenCacheBytes bounds the verified tokens that are cached.
+	tokenCacheBytes = 32 << 20
 )
 
 // Options configure a Verifier.
@@ -53,9 +51,9 @@ func (o Options) withDefaults() Options {
 
 // Verifier checks tokens. It is safe for concurrent use.
 type Verifier struct {
-	opts         Options
-	providers    map[string]*provider // by iss; fixed after New
-	small, large *lru.Cache[string, *Token]
+	opts      Options
+	providers map[string]*provider // by iss; fixed after New
+	verified  *textcache.Cache[string, *Token]
 }
 
 type provider struct {
@@ -82,12 +80,12 @@ func New(ctx context.Context, opts Options) (*Verifier, error) {
 		}
 		v.providers[c.Issuer] = p
 	}
-	var err error
-	if v.small, err = lru.New[string, *Token](smallTokens); err != nil {
-		return nil, err
-	}
-	v.large, err = lru.New[string, *Token](largeTokens)
-	return v, err
+	sizer := textcache.Sizer{Shared: []reflect.Type{
+		reflect.TypeFor[*Config](), reflect.TypeFor[*keyCache](), reflect.TypeFor[*signingKey](),
+	}}
+	v.verified = textcache.New[string](textcache.Options[*Token]{Bytes: tokenCacheBytes,
+		Size: func(t *Token) int { return sizer.SizeOf(t) }})
+	return v, nil
 }
 
 // Close cancels running fetches and waits for them. No fetch starts afterwards.
@@ -104,12 +102,8 @@ var ErrNotOutside = errors.New("issuer: not a token of an outside provider")
 // wait for the provider's keys. Errors are [ErrNotOutside] or faults: INVALID_CREDENTIALS names the
 // claim or header that failed, and ISSUER_UNAVAILABLE can be retried.
 func (v *Verifier) Verify(ctx context.Context, text string) (t *Token, until time.Time, err error) {
-	cache := v.small
-	if len(text) > smallTokenBytes {
-		cache = v.large
-	}
 	now := v.opts.Now()
-	t, cached := cache.Get(cacheKey(text))
+	t, cached := v.verified.Get(cacheKey(text))
 	if cached = cached && t.text == text && !now.After(t.leewayEnd); cached {
 		if _, err := t.keys.get(ctx, now); err != nil {
 			return nil, time.Time{}, err
@@ -120,7 +114,7 @@ func (v *Verifier) Verify(ctx context.Context, text string) (t *Token, until tim
 			return nil, time.Time{}, err
 		}
 		t.text = strings.Clone(text)
-		cache.Add(cacheKey(t.text), t)
+		v.verified.Put(t.User, cacheKey(text), t)
 	}
 	if now.Before(t.ExpiresAt) {
 		return t, t.ExpiresAt, nil

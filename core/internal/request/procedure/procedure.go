@@ -7,14 +7,13 @@ import (
 	"slices"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
@@ -99,15 +98,15 @@ type Procedure struct {
 // Cache reads procedures, and keeps the recently used ones compiled. It is safe for concurrent use.
 type Cache struct {
 	db       *store.DB
-	compiled *lru.Cache[string, *Procedure]
+	compiled *textcache.Cache[string, *Procedure]
 }
 
-const maxCached = 512
+// cacheBytes bounds the compiled procedures.
+const cacheBytes = 32 << 20
 
 // NewCache returns an empty cache for a store.
 func NewCache(db *store.DB) *Cache {
-	compiled, _ := lru.New[string, *Procedure](maxCached) // fails only for a size below 1
-	return &Cache{db, compiled}
+	return &Cache{db, textcache.New[string](textcache.Options[*Procedure]{Bytes: cacheBytes})}
 }
 
 // Get returns a procedure as a view has it, or NOT_FOUND.
@@ -129,7 +128,7 @@ func (c *Cache) Get(v *store.View, key string) (*Procedure, error) {
 	if p.Program, err = p.Compile(); err != nil {
 		return nil, err
 	}
-	c.compiled.Add(key, p)
+	c.compiled.Put("", key, p)
 	return p, nil
 }
 
