@@ -227,6 +227,9 @@ type Running struct {
 // maxText bounds the text of a statement in what is told, in bytes.
 const maxText = 2048
 
+// maxNamespace bounds a listed namespace, in bytes. A request may name one that can't exist.
+const maxNamespace = 256
+
 // processes returns the running statements of a user, or all for "". A user's own don't include
 // steps, since the right to call a procedure is not the right to read it.
 func (b *Board) processes(of ident.UserID) (found []*Process) {
@@ -263,8 +266,8 @@ func (b *Board) running(p *Process) Running {
 		User: p.ID.Caller, ActingFor: actingFor(p.ID),
 		Kind:      cmp.Or(internalKinds[p.Cost.Source], p.Statement.Kind.String()),
 		Text:      dialect.WithoutValues(p.Statement.Text, maxText, false),
-		Namespace: p.Namespace, Remote: p.Remote, RequestID: p.RequestID, Trace: p.Trace.ID(),
-		Began: p.Began,
+		Namespace: ident.NamespaceID(fault.Excerpt(string(p.Namespace), maxNamespace)),
+		Remote:    p.Remote, RequestID: p.RequestID, Trace: p.Trace.ID(), Began: p.Began,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/meter"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -66,7 +67,7 @@ func (b *Board) noteSlow(p *Process, took time.Duration, code fault.Code) {
 		t.Text = dialect.WithoutValues(p.Statement.Text, maxText, true)
 		t.Outcome = string(code)
 	}
-	b.slow.add(p, t)
+	b.slow.add(p, textcache.Copy(t))
 	b.opts.Logger.Warn("slow statement", "took", took, "id", t.ID, "user", t.User,
 		"acting_for", t.ActingFor, "kind", t.Kind, "outcome", t.Outcome, "request_id", t.RequestID,
 		"trace_id", t.Trace, "statement", t.Text)

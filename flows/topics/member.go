@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -105,7 +106,7 @@ func (p *partition) join(name string) *member {
 	m := p.members[name]
 	if m == nil {
 		m = &member{turn: make(chan struct{}, 1)}
-		p.members[name] = m
+		p.members[strings.Clone(name)] = m // the name is part of a request
 	}
 	m.users++
 	return m

@@ -44,7 +44,7 @@ func (c *Resolver) Client(r *http.Request) string {
 		if !ok {
 			break // a proxy that hides whom it serves stands for them
 		}
-		client = addr.String()
+		client = addr.WithZone("").String() // a zone may be any text
 		if !c.trusts(addr) {
 			break
 		}

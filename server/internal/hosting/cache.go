@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"sync"
 	"time"
 )
@@ -109,7 +110,7 @@ func (c *cache) store(name string, e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes+e.size(name) <= c.limit {
-		c.entries[name] = e
+		c.entries[strings.Clone(name)] = e // the name is part of a URL
 		c.bytes += e.size(name)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/text/mailtext"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 // codeMailsPerRecipient is how many codes an address gets in an hour from one node. One is allowed
@@ -93,7 +94,7 @@ func (s *Service) queueCode(ctx context.Context, email string) error {
 		return err
 	}
 	m.language = s.templates.Language(ctx, mailtext.Code)
-	s.codes.waiting <- m
+	s.codes.waiting <- textcache.Copy(m) // the address may be part of a longer text
 	return nil
 }
 
