@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -112,6 +113,22 @@ type Session struct {
 	all    *Rows
 	bound  map[key]struct{} // guarded by all.mu
 	weight int              // of bound
+
+	memory *memory.Account // guarded by all.mu; see ChargeTo
+}
+
+// ChargeTo makes an account pay for the session's bound rows. It must be called before the first
+// Bind, and later only with the same account.
+func (s *Session) ChargeTo(account *memory.Account) {
+	s.all.mu.Lock()
+	defer s.all.mu.Unlock()
+	s.memory = account
+}
+
+// size estimates the memory of a bound row.
+func (k key) size() int64 {
+	const overhead = 300
+	return int64(overhead + len(k.User) + len(k.PK))
 }
 
 // Session returns one without rows. It is not to be copied once it has some.
@@ -122,6 +139,7 @@ func (x *Rows) give(k key, b *binding) {
 	if old := x.rows[k]; old != nil {
 		delete(old.session.bound, k)
 		old.session.weight -= k.weight()
+		old.session.memory.Shrink(k.size())
 	}
 	if b == nil {
 		delete(x.rows, k)
@@ -136,6 +154,7 @@ func (x *Rows) give(k key, b *binding) {
 	x.rows[k] = b
 	b.session.bound[k] = struct{}{}
 	b.session.weight += k.weight()
+	b.session.memory.Force(k.size())
 }
 
 // unbindTimeout bounds the removal of a session's bound rows.
@@ -159,6 +178,9 @@ func (s *Session) Bind(ctx context.Context, writes []writeset.Write) (undo func(
 			return nil, err
 		}
 	}
+	if err := s.checkMemory(keys); err != nil {
+		return nil, err
+	}
 	before := make(map[key]*binding, len(keys))
 	undo = func() { x.rebind(keys, s, before) }
 	for _, k := range keys {
@@ -172,6 +194,24 @@ func (s *Session) Bind(ctx context.Context, writes []writeset.Write) (undo func(
 		return nil, err
 	}
 	return undo, nil
+}
+
+// checkMemory returns an error if the session's account has no room for the rows that it has not
+// bound yet.
+func (s *Session) checkMemory(keys []key) error {
+	var size int64
+	s.all.mu.Lock()
+	for _, k := range keys {
+		if _, bound := s.bound[k]; !bound {
+			size += k.size()
+		}
+	}
+	s.all.mu.Unlock()
+	err := s.memory.Grow(size)
+	if err == nil {
+		s.memory.Shrink(size) // give charges each row
+	}
+	return err
 }
 
 // author returns the AUTHOR of a written row of a group, or "" if it has none.

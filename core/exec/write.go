@@ -171,6 +171,7 @@ func (r *run) tryWrite(
 		Writer: r.writer(), Payer: r.payer(), Origin: origin,
 	}
 	if r.req.Bind {
+		r.session.Bound.ChargeTo(r.session.Retained(r.id))
 		st.Before = r.session.Bound.Bind
 	}
 	st.Stores = r.req.Depth == commit.AliasDepth // an alias also replaces the author of a file

@@ -108,6 +108,16 @@ func (a *Account) Raise(peak *int64, n int64) error {
 	return nil
 }
 
+// ResizePart changes a part of the charge from *part to n bytes, and sets *part to n. It fails like
+// Grow, and never if the part shrinks.
+func (a *Account) ResizePart(part *int64, n int64) error {
+	if n <= *part {
+		a.Shrink(*part - n)
+		*part = n
+	}
+	return a.Raise(part, n)
+}
+
 // Used returns the number of bytes that are charged.
 func (a *Account) Used() int64 {
 	if a == nil {

@@ -252,6 +252,7 @@ func (c *Cursor) load() bool {
 	}
 	switch {
 	case !spec.locks, c.owner.temporary, c.Trial:
+	case !f.Grow(2 * len(pk)): // a lock keeps copies of the key
 	case f.Env.LockRow != nil:
 		if c.lockKey, c.lockSeq = pk, rec.Seq; rec.Deleted || c.write != nil {
 			c.lockKey = nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -37,9 +38,10 @@ type mysqlState struct {
 	opts     MySQLOptions
 	database ident.NamespaceID
 
-	system        sysvar.Values
-	userVariables map[string]variableValue
-	sessionActor  actor // SET SESSION kalam_user and kalam_group
+	system         sysvar.Values
+	userVariables  map[string]variableValue
+	variableMemory *memory.Account // of userVariables; nil before the first one
+	sessionActor   actor           // SET SESSION kalam_user and kalam_group
 
 	// These are derived from system; see applyVariables.
 	settings         result.MySQLSession
@@ -90,6 +92,7 @@ func (m *mysqlState) close() {
 		m.dropHost(h)
 	}
 	m.tx = nil
+	m.variableMemory.Close()
 }
 
 // Status returns the state of a MySQL session. It does not wait for a running request.

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -30,6 +31,7 @@ const (
 const (
 	maxUserVariables     = 1000
 	maxUserVariableBytes = 1 << 20 // of all names and values
+	variableOverhead     = 160     // the memory of a variable apart from those
 )
 
 // variableValue is the value of a variable. With mysql.exact, text keeps its collation.
@@ -192,6 +194,7 @@ func (m *mysqlRequest) setVariables(ctx context.Context, n *ast.SetVariables) er
 			autocommit = values[i].value.Int() != 0
 		}
 	}
+	defer m.settleVariables() // the commit may fail
 	next, err := m.withUserVariables(user)
 	if err == nil && autocommit && !m.autocommit {
 		err = m.commit(ctx, nil)
@@ -334,8 +337,9 @@ func (m *mysqlRequest) assign(a ast.VariableAssignment, v value.Value) error {
 	return nil
 }
 
-// withUserVariables returns the session's user variables after some changes.
-func (m *mysqlState) withUserVariables(changes map[string]variableValue) (
+// withUserVariables returns the session's user variables after some changes. It charges for them,
+// so a caller who does not store them must call settleVariables.
+func (m *mysqlRequest) withUserVariables(changes map[string]variableValue) (
 	map[string]variableValue, error,
 ) {
 	if len(changes) == 0 {
@@ -356,16 +360,30 @@ func (m *mysqlState) withUserVariables(changes map[string]variableValue) (
 		}
 		next[strings.Clone(name)] = variableValue{v, change.collation}
 	}
-	size := 0
-	for name, v := range next {
-		size += len(name) + len(v.value.Str())
-	}
-	if len(next) > maxUserVariables || size > maxUserVariableBytes {
+	if len(next) > maxUserVariables || variableBytes(next, 0) > maxUserVariableBytes {
 		return nil, fault.New(fault.QuotaExceeded, "a session can have at most %d user variables with "+
 			"%d bytes in total; set those that you no longer need to NULL",
 			maxUserVariables, maxUserVariableBytes)
 	}
-	return next, nil
+	if m.variableMemory == nil {
+		m.variableMemory = new(memory.Account)
+		m.variableMemory.Open(m.manager.Transactions.Memory,
+			memory.PayerOf(m.login.Caller, m.login.Role, ""))
+	}
+	return next, m.variableMemory.Resize(variableBytes(next, variableOverhead))
+}
+
+// settleVariables sets the charge to what the user variables take now.
+func (m *mysqlState) settleVariables() {
+	m.variableMemory.Set(variableBytes(m.userVariables, variableOverhead))
+}
+
+// variableBytes returns the length of all names and values, plus an overhead for each variable.
+func variableBytes(variables map[string]variableValue, overhead int) (size int64) {
+	for name, v := range variables {
+		size += int64(overhead + len(name) + len(v.value.Str()))
+	}
+	return size
 }
 
 // selectInto runs SELECT ... INTO @a, ...

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -13,6 +14,13 @@ import (
 // maxDiagnostics is the default of MySQL's max_error_count.
 const maxDiagnostics = 1024
 
+// maxDiagnosticBytes bounds the messages that a session keeps, and maxMessageBytes a single one,
+// which may quote the statement.
+const (
+	maxDiagnosticBytes = 64 << 10
+	maxMessageBytes    = 4 << 10
+)
+
 // diagnostic is a row of SHOW WARNINGS.
 type diagnostic struct {
 	isError bool
@@ -21,7 +29,12 @@ type diagnostic struct {
 }
 
 func (m *mysqlState) note(d diagnostic) {
-	if len(m.diagnostics) < maxDiagnostics {
+	size := 0
+	for _, earlier := range m.diagnostics {
+		size += len(earlier.message)
+	}
+	if len(m.diagnostics) < maxDiagnostics && size < maxDiagnosticBytes {
+		d.message = strings.Clone(fault.Excerpt(d.message, maxMessageBytes))
 		m.diagnostics = append(m.diagnostics, d)
 	}
 }

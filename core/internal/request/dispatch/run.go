@@ -61,6 +61,9 @@ func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sin
 	}
 	s.state.Lock()
 	defer s.state.Unlock()
+	if c.Session != nil {
+		defer s.state.ResolveInsertID()
+	}
 	if err := c.admit(); err != nil {
 		m.Board.Refuse(fault.CodeOf(err))
 		return err

@@ -121,6 +121,7 @@ type Holder struct {
 	connection  uint32
 	transaction []*lock
 	session     []*lock
+	keyBytes    int64 // of the names in transaction
 	waiting     *waiter
 	revoked     atomic.Bool // a lock of its transaction was revoked
 }
@@ -328,7 +329,9 @@ func (l *lock) grant(h *Holder, req Request) {
 		modes, listed, list = &g.session, &g.inSession, &h.session
 	}
 	if !*listed {
-		*listed, *list = true, append(*list, l)
+		if *listed, *list = true, append(*list, l); !req.Session {
+			h.keyBytes += int64(len(l.key.Name))
+		}
 	}
 	*modes |= req.Mode
 }
@@ -356,6 +359,9 @@ func (t *Table) serveLocked(l *lock) {
 // Counts returns how many locks h holds for its transaction and for its session.
 func (h *Holder) Counts() (transaction, session int) { return len(h.transaction), len(h.session) }
 
+// KeyBytes returns the total length of the names of the transaction's locks.
+func (h *Holder) KeyBytes() int64 { return h.keyBytes }
+
 // EndTransaction releases the locks that were not requested for the session.
 func (h *Holder) EndTransaction() {
 	if len(h.transaction) == 0 {
@@ -370,7 +376,7 @@ func (h *Holder) EndTransaction() {
 		g.transaction, g.inTransaction = 0, false
 		t.serveLocked(l)
 	}
-	h.transaction = nil
+	h.transaction, h.keyBytes = nil, 0
 	h.revoked.Store(false)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
 const maxExcerpt = 64 // bytes of user input that a message quotes
@@ -87,6 +88,7 @@ func (vs *Values) Put(name string, v value.Value) {
 	if vs.changed == nil {
 		vs.changed = make(map[string]value.Value)
 	}
+	v = textcache.Copy(v) // it may be part of a statement
 	vs.changed[strings.Clone(name)] = v
 	switch name {
 	case MaxJoinSize:

@@ -14,6 +14,9 @@ import (
 // maxSessionLocks bounds the named locks and the table locks that a session holds at one time.
 const maxSessionLocks = 4096
 
+// namedLockBytes estimates the memory of a named lock with the longest name.
+const namedLockBytes = 800
+
 var errTooManySessionLocks = fault.New(fault.QuotaExceeded,
 	"a session can hold at most %d named locks and table locks; release some", maxSessionLocks)
 
@@ -28,6 +31,16 @@ func (n *namedLocks) key(name string) locktable.Key {
 	return locktable.Key{Kind: locktable.Named, Owner: n.hosted.ID.Owner(), Name: strings.Clone(name)}
 }
 
+// charge makes the session pay for so many named locks.
+func (n *namedLocks) charge(count int) error {
+	return n.state.Retained(n.hosted.ID).
+		ResizePart(&n.state.locks.namedBytes, int64(count)*namedLockBytes)
+}
+
+func (n *namedLocks) settleMemory() {
+	_ = n.charge(len(n.state.locks.named)) // the charge only shrinks, which can't fail
+}
+
 // Acquire implements result.NamedLocks.
 func (n *namedLocks) Acquire(ctx context.Context, name string, timeout time.Duration) (
 	bool, error,
@@ -35,6 +48,10 @@ func (n *namedLocks) Acquire(ctx context.Context, name string, timeout time.Dura
 	locks, key := n.state.locks, n.key(name)
 	if _, held := locks.holder.Counts(); held >= maxSessionLocks && locks.named[key] == 0 {
 		return false, errTooManySessionLocks
+	}
+	defer n.settleMemory()
+	if err := n.charge(len(locks.named) + 1); err != nil {
+		return false, err
 	}
 	permit, err := n.permit()
 	if err != nil {
@@ -85,6 +102,7 @@ func (n *namedLocks) Release(name string) bool {
 		locks.named[key]--
 	} else {
 		delete(locks.named, key)
+		n.settleMemory()
 		locks.holder.Release(func(held locktable.Key) bool { return held == key })
 	}
 	return count > 0
@@ -117,6 +135,7 @@ func (n *namedLocks) ReleaseAll() (released int) {
 		released += locks.timesHeld(key)
 	}
 	locks.named = nil
+	n.settleMemory()
 	locks.holder.Release(func(key locktable.Key) bool { return key.Kind == locktable.Named })
 	return released
 }

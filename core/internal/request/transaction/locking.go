@@ -23,6 +23,8 @@ import (
 type sessionLocks struct {
 	holder *locktable.Holder
 	named  map[locktable.Key]int // how often each named lock was acquired
+	// namedBytes is the part of State.Retained that pays for named.
+	namedBytes int64
 	// renewTransaction is set after a renewable transaction timed out, until it begins again.
 	renewTransaction bool
 	expired          *expiredSnapshot // of that transaction

@@ -72,7 +72,7 @@ func (tx *Transaction) addSavepoint(name string, temporary int) error {
 		return fault.New(fault.PayloadTooLarge, "a transaction can have at most %d savepoints; "+
 			"release those that you no longer need", maxSavepoints)
 	}
-	bytes := int64(tx.Claims.Len()+1) * PendingRowBytes
+	bytes := int64(tx.Claims.Len()+1)*PendingRowBytes + int64(len(name))
 	if err := tx.Memory.Resize(tx.MemorySize() + bytes); err != nil {
 		return err
 	}

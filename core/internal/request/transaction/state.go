@@ -90,6 +90,18 @@ type State struct {
 
 	lost  *fault.Error  // why the transaction is gone that the client may believe in
 	locks *sessionLocks // nil unless the state hosts a MySQL session
+
+	retained *memory.Account // see Retained
+}
+
+// Retained returns the account for what the session keeps between requests, apart from its
+// transaction and temporary tables. The user who has logged in pays, whomever they act for.
+func (s *State) Retained(id session.Identity) *memory.Account {
+	if s.retained == nil {
+		s.retained = new(memory.Account)
+		s.retained.Open(s.Manager.Memory, memory.PayerOf(id.Caller, id.Role, ""))
+	}
+	return s.retained
 }
 
 // Temporary returns the temporary tables of a hosted MySQL session, or nil.
@@ -136,6 +148,7 @@ func (s *State) End(why *fault.Error) {
 // Close rolls back the transaction, releases all locks and drops the temporary tables.
 func (s *State) Close() {
 	defer s.Temporary().Close()
+	defer s.retained.Close()
 	if s.End(nil); s.locks != nil {
 		s.locks.holder.Release(func(locktable.Key) bool { return true })
 	}
@@ -206,6 +219,16 @@ func (s *State) KeepInserted(planned *result.Result) {
 		s.inserted = new(commit.LastInsert)
 	}
 	s.inserted.Keep(planned)
+}
+
+// ResolveInsertID replaces the row that KeepInserted has noted by its id. The row may be large, so
+// it must not outlive its request.
+func (s *State) ResolveInsertID() {
+	if s.inserted != nil && s.inserted.Table != nil {
+		var p sessionwire.Progress
+		s.Save(&p)
+		s.SetInsertID(p.InsertID)
+	}
 }
 
 // SetInsertID sets the result of LAST_INSERT_ID().

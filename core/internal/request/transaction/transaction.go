@@ -77,7 +77,7 @@ func (tx *Transaction) MemorySize() int64 {
 		int64(saved.Rows)*PendingRowBytes + int64(saved.Bytes)
 	if tx.locking != nil {
 		locks, _ := tx.locking.holder.Counts()
-		n += int64(locks)*lockBytes + tx.locking.claimBytes
+		n += int64(locks)*lockBytes + tx.locking.holder.KeyBytes() + tx.locking.claimBytes
 	}
 	return n
 }
