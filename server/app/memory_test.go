@@ -128,3 +128,38 @@ func TestMemory_unreadAnswersAreChargedUntilTheClientLeaves(t *testing.T) {
 	_ = socket.Close()
 	awaitNoMemory(t, s)
 }
+
+func TestMemory_waitingMessagesAreCharged(t *testing.T) {
+	s, token := startWithLargeRows(t, "256MiB")
+	socket := dialAs(t, s, token)
+	slow := "SELECT COUNT(*) FROM chat.messages a"
+	for i := range 8 {
+		slow += fmt.Sprintf(" JOIN chat.messages m%d ON m%[1]d.id + a.id >= 0", i)
+	}
+	for _, message := range []map[string]any{
+		{"type": "query", "id": "1", "sql": slow},
+		{"type": "ping", "padding": strings.Repeat("x", 900_000)},
+		{"type": "ping", "padding": strings.Repeat("x", 900_000)},
+	} {
+		if err := socket.Send(message); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitMemory(t, s, "both waiting messages are charged", func(used float64) bool { return used >= 1.8e6 })
+	results := s.MustSQL(t, servertest.Root(), "SELECT id FROM system.processes WHERE user_id = 'ann'")
+	s.MustSQL(t, servertest.Root(), fmt.Sprintf("KILL QUERY '%s'", results[0].Rows[0][0]))
+	awaitNoMemory(t, s)
+}
+
+func TestMemory_headersAreLimited(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]int{
+		"64KiB": http.StatusRequestHeaderFieldsTooLarge, "1MiB": http.StatusOK,
+	} {
+		s := servertest.Start(t, "KALAMDB_LIMITS_HEADER_SIZE="+setting)
+		padding := servertest.With("X-Padding", strings.Repeat("x", 80<<10))
+		if res, _ := s.Do(t, http.MethodGet, wire.PathLive, nil, padding); res.StatusCode != want {
+			t.Errorf("with %s: got the status %d, want %d", setting, res.StatusCode, want)
+		}
+	}
+}

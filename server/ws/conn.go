@@ -56,6 +56,7 @@ type conn struct {
 	limited *connlimit.Conn // nil for no limit
 
 	incoming *memory.Account // of a large message that is being read; the reader's
+	handling *memory.Account // of the message that is handled, or nil; the worker's
 
 	namespace ident.NamespaceID // of the last USE; the worker's
 	session   *engine.Session   // of its queries, nil before the first; the worker's
@@ -79,7 +80,7 @@ type conn struct {
 	lastUsed time.Time // of the login, or the end of the last request other than a ping
 	stateful bool      // see holdsState; as of the worker's last message
 
-	inbox      [][]byte
+	inbox      []received
 	inboxBytes int
 	working    bool // the worker runs
 
@@ -94,6 +95,12 @@ type conn struct {
 	farewell []byte // the last frame; nothing follows it. nil while open
 	gone     bool   // nothing can be written any more
 	broken   bool   // the socket is closed
+}
+
+// received is a message in the inbox.
+type received struct {
+	data   []byte
+	memory *memory.Account // nil for a small message
 }
 
 // sub is a live query of a connection.
@@ -265,7 +272,8 @@ func (c *conn) cut() {
 // openLocked reports whether messages are still to be handled.
 func (c *conn) openLocked() bool { return c.farewell == nil }
 
-// receive puts a message into the inbox, waiting while that is full.
+// receive puts a message into the inbox, waiting while that is full. The message takes over the
+// account in incoming.
 func (c *conn) receive(msg []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -276,7 +284,7 @@ func (c *conn) receive(msg []byte) {
 	if !c.openLocked() {
 		return
 	}
-	c.inbox = append(c.inbox, msg)
+	c.inbox, c.incoming = append(c.inbox, received{msg, c.incoming}), nil
 	c.inboxBytes += len(msg)
 	if !c.working {
 		c.working = true
@@ -290,18 +298,24 @@ func (c *conn) work() {
 		stateful := c.holdsState()
 		c.mu.Lock()
 		if len(c.inbox) == 0 || !c.openLocked() {
+			for _, dropped := range c.inbox {
+				dropped.memory.Close()
+			}
 			c.inbox, c.working, c.stateful = nil, false, stateful
 			c.changed.Broadcast()
 			c.mu.Unlock()
 			return
 		}
 		msg := c.inbox[0]
-		c.inbox[0] = nil
+		c.inbox[0] = received{}
 		c.inbox = c.inbox[1:]
-		c.inboxBytes -= len(msg)
+		c.inboxBytes -= len(msg.data)
 		c.changed.Broadcast()
 		c.mu.Unlock()
-		c.handleSafely(msg)
+		c.handling = msg.memory
+		c.handleSafely(msg.data)
+		c.handling.Close()
+		c.handling = nil
 	}
 }
 

@@ -308,9 +308,8 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 		enc.ForPublic()
 	}
 	enc.Charge(c.srv.opts.Memory, payerOf(who))
-	account, err := c.chargeMessage(who, msg)
+	err := c.chargeMessage(who, msg)
 	if err == nil {
-		defer account.Close()
 		err = replica.NotForwarded(c.execute(c.ctx, who, &m, enc))
 	}
 	c.logFailure(cmp.Or(m.RequestID, c.called), err)

@@ -29,7 +29,7 @@ func closeAccounts(accounts []*memory.Account) {
 	}
 }
 
-// chargeIncoming charges for a message that has grown to n bytes, until it enters the inbox. The
+// chargeIncoming charges for a message that has grown to n bytes, until it has been handled. The
 // rest of a refused message is not read, so the refusal ends the connection.
 func (c *conn) chargeIncoming(n int) error {
 	if n <= memory.Allowance {
@@ -48,17 +48,15 @@ func (c *conn) lastIdentity() session.Identity {
 	return c.id
 }
 
-// chargeMessage charges for a query message and its parameters. It returns nil for a small one.
-func (c *conn) chargeMessage(who session.Identity, msg []byte) (*memory.Account, error) {
+// chargeMessage charges for the message that is handled, and for its decoded parameters.
+func (c *conn) chargeMessage(who session.Identity, msg []byte) error {
 	if len(msg) <= smallMessage {
-		return nil, nil
+		return nil
 	}
-	account := c.openAccount(who)
-	if err := account.Grow(int64(len(msg)) + sqljson.DecodedSize(msg)); err != nil {
-		account.Close()
-		return nil, err
+	if c.handling == nil {
+		c.handling = c.openAccount(who)
 	}
-	return account, nil
+	return c.handling.Resize(int64(len(msg)) + sqljson.DecodedSize(msg))
 }
 
 // sendResult is send for the answer to a query. The outbox's copy of a large answer stays charged

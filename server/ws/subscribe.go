@@ -32,6 +32,9 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 	case asked.SQL == "":
 		return asked.ID, wire.Missing(fault.EmptySQL, "subscription.sql", c.unknown)
 	}
+	if err := c.chargeMessage(who, msg); err != nil {
+		return asked.ID, err
+	}
 	group, err := caller.NamedGroup(asked.Group)
 	if err != nil {
 		return asked.ID, err
