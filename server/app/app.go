@@ -204,7 +204,7 @@ func newServer(
 	s.requests, s.cutRequests = context.WithCancel(life)
 	other := &http.Server{
 		Handler: checkingHosts(s.api, &c.Server, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
-		IdleTimeout: c.Server.IdleTimeout,
+		IdleTimeout: c.Server.IdleTimeout, MaxHeaderBytes: int(c.Limits.HeaderSize),
 		BaseContext: func(net.Listener) context.Context { return s.requests },
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		HTTP2:       http2Config(c.API.StreamWriteTimeout),

@@ -19,6 +19,7 @@ type Limits struct {
 	StatementMemory  Size
 	ResultSize       Size
 	FrameSize        Size
+	HeaderSize       Size
 	Connections      int
 	RequestsInFlight int
 	VisitorRate      int
@@ -61,6 +62,10 @@ var limitsSettings = []Setting{
 	{Section: "limits", Key: "result_size", Default: "64MiB", Min: int64(KiB),
 		Doc:   "Maximum size of a request's encoded results.",
 		field: func(c *Config) any { return &c.Limits.ResultSize }},
+	{Section: "limits", Key: "header_size", Default: "64KiB", Min: int64(8 * KiB),
+		Doc: "Maximum size of an HTTP request's URL and headers. A larger request gets the status 431. " +
+			"Each connection can hold this much memory before it has logged in.",
+		field: func(c *Config) any { return &c.Limits.HeaderSize }},
 	{Section: "limits", Key: "frame_size", Default: "1MiB", Min: int64(KiB),
 		Doc:   "Maximum size of a WebSocket message, including all of its fragments.",
 		field: func(c *Config) any { return &c.Limits.FrameSize }},

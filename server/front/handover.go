@@ -71,6 +71,21 @@ func (c *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// CloseWrite lets net/http end an answer before it closes a connection with unread data, such as
+// headers that are too large. Without it, the client would see only a reset.
+func (c *begun) CloseWrite() error {
+	for conn := c.Conn; ; {
+		switch below := conn.(type) {
+		case interface{ CloseWrite() error }:
+			return below.CloseWrite()
+		case interface{ NetConn() net.Conn }:
+			conn = below.NetConn()
+		default:
+			return nil
+		}
+	}
+}
+
 // begunSecure is one of TLS.
 type begunSecure struct {
 	*begun
