@@ -21,5 +21,7 @@
 //   - the caller may use each table, and which owner's rows its name means;
 //   - the plan's indexes are complete in the execution's view.
 //
+// The cache is bounded in bytes; see compiledBytes and package textcache.
+//
 // An Engine starts no goroutines and is safe for concurrent use.
 package engine
