@@ -102,8 +102,12 @@ func TestSession_paysForWhatItKeeps(t *testing.T) {
 		"named locks": {true, 2, 4000, func(c *sessionClient, i int) error {
 			return send(c, "SELECT GET_LOCK(?, 0)", fmt.Sprint(i))
 		}},
-		"bound rows": {false, 1, 300, func(c *sessionClient, i int) error {
-			req := engine.Request{SQL: "INSERT INTO app.online VALUES ('" + word(i) + "')",
+		"bound rows": {false, 8, 9, func(c *sessionClient, i int) error {
+			rows := make([]string, 100)
+			for j := range rows {
+				rows[j] = fmt.Sprintf("('%0240d')", i*len(rows)+j)
+			}
+			req := engine.Request{SQL: "INSERT INTO app.online VALUES " + strings.Join(rows, ","),
 				Session: c.Session, Bind: true}
 			return f.DB.Execute(t.Context(), c.id, req, func(*engine.Result) error { return nil })
 		}},

@@ -98,7 +98,7 @@ func TestCache_UsersWhoLeftLoseTheirShares(t *testing.T) {
 			for i := range 50 {
 				c.Load("app", i, func(int) (int, error) { misses++; return 1, nil })
 			}
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 		}
 		if misses != 0 {
 			t.Errorf("%d misses after three minutes", misses)

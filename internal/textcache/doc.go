@@ -14,9 +14,9 @@
 //
 // By default the cache measures a value with [SizeOf], which follows pointers, slices, maps and
 // interfaces. It can't see what a closure has captured, or state that is filled in later. For such
-// values, add an estimate in [Options.Size]. A [Sizer] leaves out types that belong to someone else,
-// such as table definitions. Plans and compiled expressions are mostly closures: package sql/engine
-// measures them with its function compiledBytes, which includes their folded constants.
+// values, add an estimate in [Options.Size]. A [Sizer] leaves out types that belong to someone
+// else, such as table definitions. Plans and compiled expressions are mostly closures: package
+// sql/engine measures them with its function compiledBytes, which includes their folded constants.
 //
 // # Eviction
 //
