@@ -491,7 +491,7 @@ SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server
 soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER) \
     go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
 DURATION ?= 30m
-.PHONY: simulated scenarios soak replay
+.PHONY: simulated scenarios soak greedy replay
 # Simulated time costs a third as much on one processor.
 SIMULATED ?=
 simulated: $(GOTESTSUM) ## check a cluster's recovery from long outages in simulated time; SIMULATED= has flags
@@ -502,6 +502,10 @@ scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenari
 
 soak: $(SYSTEM_SERVERS) ## run the system test with new seeds for DURATION= (default 30m); SOAK= has further flags
 	KALAM_SEED=$${KALAM_SEED:-new} $(soak) -duration $(DURATION) $(SOAK)
+
+GREEDY ?= -phases 2
+greedy: $(SYSTEM_SERVERS) ## let a guest send the largest requests of every kind to one server and to three nodes; GREEDY= has flags
+	for nodes in 1 3; do KALAM_SEED=$${KALAM_SEED:-new} $(soak) -runs 1 -workloads greedy -faults none -nodes $$nodes $(GREEDY) || exit; done
 
 replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shrink reduces it
 	$(soak) -replay '$(or $(FAILURE),$(error set FAILURE to a folder in bin/system-failures))' $(SOAK)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/greedy"
 )
 
 var (
@@ -152,6 +153,9 @@ func randomScenario(seed uint64, attempt int) harness.Scenario {
 		s.Faults = append(s.Faults, faults[random.IntN(len(faults))])
 	}
 	for _, w := range workloads {
+		if w.Name == greedy.Workload.Name { // it runs alone and without faults
+			continue
+		}
 		// The model has the most operations, and does only a fixed number of them in a run.
 		if *workloadNames == "" && (random.IntN(4) == 0 || w.Name == "model" && random.IntN(3) > 0) {
 			s.Workloads = append(s.Workloads, w.Name)

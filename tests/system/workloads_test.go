@@ -5,6 +5,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/coldtier"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/consistency"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/features"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/greedy"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/live"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/model"
 )
@@ -16,4 +17,5 @@ var workloads = []harness.Workload{
 	live.Workload,
 	features.Workload,
 	model.Workload,
+	greedy.Workload,
 }

@@ -26,6 +26,8 @@ type Config struct {
 	Bucket    *Bucket // nil if this machine has no S3 server
 	// Observe is called concurrently with the SQL of every request that succeeded. It may be nil.
 	Observe func(sql string)
+
+	memoryLimit int64 // from Workload.MemoryLimit
 }
 
 // Bucket is an S3 bucket that all runs share, each with its own prefix.

@@ -108,6 +108,9 @@ func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 		env = append(env, e.redis.Env()...)
 	}
 	command := []string{n.binary}
+	if limit := e.config.memoryLimit; limit > 0 {
+		command = []string{"sh", "-c", fmt.Sprintf(`ulimit -d %d && exec "$0"`, limit>>10), n.binary}
+	}
 	if e.Has(NewAddress) {
 		command = append(e.withHosts(), command...)
 	}

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ func Run(ctx context.Context, config Config, s Scenario) (*Report, error) {
 		if w.Settings != nil {
 			settings = append(settings, w.Settings(s)...)
 		}
+		config.memoryLimit = cmp.Or(config.memoryLimit, w.MemoryLimit)
 	}
 	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()

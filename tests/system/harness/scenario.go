@@ -24,6 +24,7 @@ type Scenario struct {
 	// MySQLExact sets mysql.exact.
 	MySQLExact bool `json:"mysql_exact,omitempty"`
 	// Brief shortens outages to seconds, or to the time that the cluster needs to work around them.
+	// A workload may then repeat its requests less often.
 	Brief bool `json:"brief,omitempty"`
 
 	// Shrink sets these for a workload that numbers its sequences and their steps.

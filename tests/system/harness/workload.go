@@ -11,6 +11,8 @@ type Workload struct {
 	Name string
 	// Settings returns environment variables for all servers. It may be nil.
 	Settings func(Scenario) []string
+	// MemoryLimit is the memory of each server in bytes (ulimit -d), or 0 for no limit.
+	MemoryLimit int64
 	// Conflict returns the reason why the workload can't judge a scenario, or "". It may be nil.
 	Conflict func(Scenario) string
 	// New returns the hooks of one run.

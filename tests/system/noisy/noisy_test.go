@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 var (
@@ -40,8 +40,11 @@ func TestNoisyNeighbours(t *testing.T) {
 	if *duration == 0 {
 		t.Skip("this test measures times, so it runs alone: make noisy")
 	}
-	server := testkit.StartWithDefaultTimeouts(t,
-		append(recommendedSettings(t), fmt.Sprint("GOMEMLIMIT=", heapTarget))...)
+	settings, err := harness.PublicAppSettings()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := testkit.StartWithDefaultTimeouts(t, append(settings, fmt.Sprint("GOMEMLIMIT=", heapTarget))...)
 	pid, root := server.Process(t).PID(), server.Root()
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("this test reads the server's memory from /proc, which only Linux has")
@@ -110,34 +113,6 @@ func runPhase(t *testing.T, p phase, length time.Duration, users []*noisyUser, q
 		all.add(m)
 	}
 	return all
-}
-
-// recommendedSettings returns the settings of the manual's section "A public app" as environment
-// variables, so that the test can't differ from the advice.
-func recommendedSettings(t *testing.T) (env []string) {
-	root, err := testkit.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "operate", "running.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?s)\n## A public app\n.*?```toml\n(.*?)```").FindSubmatch(page)
-	if block == nil {
-		t.Fatal(`docs/operate/running.md has no settings under "A public app"`)
-	}
-	var section string
-	for line := range strings.Lines(string(block[1])) {
-		line, _, _ = strings.Cut(line, "#")
-		if key, value, ok := strings.Cut(line, "="); ok {
-			name := strings.ToUpper(strings.ReplaceAll(section+"."+strings.TrimSpace(key), ".", "_"))
-			env = append(env, "KALAMDB_"+name+"="+strings.Trim(value, "\" \n"))
-		} else if strings.HasPrefix(line, "[") {
-			section = strings.Trim(line, "[] \n")
-		}
-	}
-	return env
 }
 
 // peakMemory returns the most resident memory that the process has had, in bytes.
