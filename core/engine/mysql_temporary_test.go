@@ -212,3 +212,13 @@ func testClusterMySQLTemporaryTables(t *testing.T) {
 	c.failsWith("was lost", "DELETE FROM t")
 	c.ok("1,0", "DROP TABLE t; SELECT n FROM t; "+temporaryTable+"; SELECT COUNT(*) FROM w")
 }
+
+func TestTemporaryTable_keySize(t *testing.T) {
+	_, c, _ := twoServices(t, engine.Options{})
+	c.ok("", "CREATE TEMPORARY TABLE w (a VARCHAR(9000) PRIMARY KEY, b VARCHAR(9000) NOT NULL); "+
+		"INSERT INTO w VALUES ('a', REPEAT('b', 9000))")
+	c.failsWith("limits.key_size", "INSERT INTO w SELECT b, a FROM w")
+	c.failsWith("limits.key_size", "UPDATE w SET a = b")
+	c.failsWith("limits.key_size", "ALTER TABLE w DROP PRIMARY KEY, ADD PRIMARY KEY (b)")
+	c.ok("a", "SELECT a FROM w")
+}
