@@ -144,7 +144,7 @@ func TestModelTokens_stoppedBurstTakesOneUsersLimit(t *testing.T) {
 	f.Opts.Models.TokensPerDay = 1000
 	f.restart(-1)
 	f.Run(root, "ALTER MODEL mini SET (daily_tokens = 8000)")
-	const burst = 40
+	const burst = 200
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	sentOrRefused := make(chan struct{}, 2*burst)
@@ -168,11 +168,11 @@ func TestModelTokens_stoppedBurstTakesOneUsersLimit(t *testing.T) {
 			sentOrRefused <- struct{}{}
 		})
 	}
-	for range burst {
+	for len(sentOrRefused) < burst { // without a pause, to see reservations that are taken back
 		if n, err := f.host.Models.TokensToday(ctx, "mini"); err != nil || n > 4002 {
 			t.Errorf("the cap has %d tokens, more than one reservation (%v)", n, err)
+			break
 		}
-		<-sentOrRefused
 	}
 	stop()
 	callers.Wait()
