@@ -1,11 +1,13 @@
-// Package liveshare describes how much work the subscribers of a live query can share. The query
-// engine decides that, and package live acts on it.
+// Package liveshare describes how much work a live query takes, and how much of it the subscribers
+// can share. The query engine decides that, and package live acts on it.
 package liveshare
 
 import "github.com/kalamdb/kalamdb-go/commons/value"
 
 // Plan describes one compiled query. With the zero value, only identical queries share work.
 type Plan struct {
+	Cost Cost
+
 	// Private is the reason why each member of a group needs a result of their own, or "" if all
 	// who may read the tables get the same rows.
 	Private string

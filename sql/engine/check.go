@@ -86,7 +86,8 @@ func (e *Engine) compileCheck(
 			return err
 		}
 		violation.doubts = b.Doubts
-		violation.holds = x.newRowProgram(b, st.Tables[0].First()).condition([]*expr.Expr{condition})
+		violation.holds = x.newRowProgram(b, st.Tables[0].First()).
+			condition([]*expr.Expr{condition}).in(nil)
 		violation.bytes = x.compiledBytes(b, violation, condition, x.Args)
 		return nil
 	})

@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
-	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -26,7 +25,8 @@ type Options struct {
 	MaxMemoryBytes int64
 	// MaxStringBytes bounds what one function call may return. Default 16 MiB.
 	MaxStringBytes int
-	// MaxLiveQueries bounds the cache of compiled live queries. Default 1024.
+	// MaxLiveQueries bounds the cache of compiled live queries, which also holds at most 16 MiB.
+	// Default 1024.
 	MaxLiveQueries int
 	// PlanAll makes the engine plan every statement anew instead of using cached plans. It is
 	// for testing the cache.
@@ -60,7 +60,7 @@ type Engine struct {
 
 	texts  *textcache.Cache[string, *syntax.Text]
 	plans  *textcache.Cache[planKey, []*plan]
-	live   *cache.Cache[liveKey, *liveQuery]
+	live   *textcache.Cache[liveKey, *liveQuery]
 	checks *textcache.Cache[checkKey, *rowCondition]
 
 	policies *textcache.Cache[*ddl.Policy, *policyPlan]
@@ -77,6 +77,7 @@ type Engine struct {
 const (
 	textCacheBytes = 8 << 20
 	planCacheBytes = 32 << 20
+	liveCacheBytes = 16 << 20
 	// Checks, formulas and policies each have so many bytes. One of them may take half, because
 	// it would otherwise be compiled again for each row.
 	definitionCacheBytes = 16 << 20
@@ -90,7 +91,9 @@ func New(opts Options) *Engine {
 		texts:  textcache.New[string](textcache.Options[*syntax.Text]{Bytes: textCacheBytes}),
 		plans: textcache.New[planKey](textcache.Options[[]*plan]{Bytes: planCacheBytes,
 			MaxEntryBytes: (maxVariants + 2) * maxCachedPlan, Size: variantsBytes}),
-		live:   cache.New[liveKey, *liveQuery](opts.MaxLiveQueries),
+		live: textcache.New[liveKey](textcache.Options[*liveQuery]{Bytes: liveCacheBytes,
+			MaxEntries: opts.MaxLiveQueries, MaxEntryBytes: maxCachedPlan,
+			Size: func(q *liveQuery) int { return q.query.Sharing.Cost.Compiled.Bytes }}),
 		checks: newDefinitionCache[checkKey](func(c *rowCondition) int { return c.bytes }),
 
 		formulas: newDefinitionCache[formulaKey](func(f *formula) int { return f.bytes }),

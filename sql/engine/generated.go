@@ -143,7 +143,8 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 		if c.Generated == nil {
 			f.eval, err = f.program.compiler.Compile(bound), checkDefault(bound, st)
 		} else {
-			f.ofRow, err = f.program.projection([]*expr.Expr{bound}), checkGenerated(bound, st, position)
+			f.ofRow = f.program.projection([]*expr.Expr{bound}).in(nil)
+			err = checkGenerated(bound, st, position)
 		}
 		f.bytes = x.compiledBytes(b, f)
 		return err

@@ -12,6 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/serde"
 	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -26,6 +28,7 @@ import (
 type liveKey struct {
 	sql, params string
 	namespace   ident.NamespaceID
+	user        string // the userComment of a query that calls CURRENT_USER; otherwise ""
 }
 
 // liveQuery is a compiled live query, which all users share.
@@ -70,6 +73,9 @@ func cannotLive(format string, args ...any) *fault.Error {
 
 // liveQuery finds or compiles a live query, and opens its tables.
 func (x *execution) liveQuery(sql string) (*liveQuery, error) {
+	if !x.cachesText(sql) { // names in the query point into the text
+		sql = strings.Clone(sql)
+	}
 	if err := x.scan(sql); err != nil {
 		return nil, err
 	}
@@ -77,10 +83,15 @@ func (x *execution) liveQuery(sql string) (*liveQuery, error) {
 	for _, p := range x.Env.Params {
 		params = serde.AppendValue(params, p)
 	}
-	key := liveKey{sql, string(params), x.Env.Namespace}
-	if known, ok := x.engine.live.Get(key); ok && isCurrent(known.statement, x.Env.Catalog) {
-		return known, x.openAll(known.statement)
+	shared := liveKey{sql: sql, params: string(params), namespace: x.Env.Namespace}
+	private := shared
+	private.user = x.userComment()
+	for _, key := range [...]liveKey{shared, private} {
+		if known, ok := x.engine.live.Get(key); ok && isCurrent(known.statement, x.Env.Catalog) {
+			return known, x.openAll(known.statement)
+		}
 	}
+	x.Args = copyArgs(x.Args)
 	b, st, err := x.bind()
 	if err != nil {
 		return nil, err
@@ -90,11 +101,23 @@ func (x *execution) liveQuery(sql string) (*liveQuery, error) {
 		return nil, err
 	}
 	compiled := &liveQuery{query: q, statement: st}
-	// The cache is bounded by the number of its entries, and nobody is charged for them.
-	if len(sql)+len(params) <= maxCachedText && len(st.SessionCalls) == 0 {
-		x.engine.live.Put(key, compiled, 1)
+	q.Sharing.Cost.Compiled = &liveshare.Size{Bytes: x.compiledBytes(b, compiled, x.Args)}
+	switch {
+	case len(st.SessionCalls) == 0:
+		x.engine.live.Put(x.Env.Caller, shared, compiled)
+	case q.Table.Bare != nil: // each of the user's groups needs it
+		x.engine.live.Put(x.Env.Caller, private, compiled)
 	}
 	return compiled, nil
+}
+
+// copyArgs returns args with strings of their own, which don't keep a request in memory.
+func copyArgs(args []value.Value) []value.Value {
+	args = slices.Clone(args)
+	for i, v := range args {
+		args[i] = expr.CopyOf(v)
+	}
+	return args
 }
 
 // compileLive chooses the cheapest way to keep a query's result up to date.
@@ -141,16 +164,20 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 	if q.Text, err = x.canonicalText(st, q.Columns); err != nil {
 		return nil, err
 	}
-	if members := memberTables(st); members != nil || !x.compileSingleTable(b, st, q) {
+	l := new(liveProgram)
+	if members := memberTables(st); members != nil || !x.compileSingleTable(b, st, q, l) {
 		q.Rerun = &predicate.Rerun{Follows: follows, Reads: reads, Ordered: st.Result.Ordered,
-			One: st.Result.OneRow, Incremental: x.incremental(b, st), Members: members,
+			One: st.Result.OneRow, Incremental: x.incremental(b, st, l), Members: members,
 			StoredKeys: storedKeys(st)}
 		for _, t := range reads {
 			q.Text += fmt.Sprintf(" /* %s version %d */", t.SQLName(), t.Version)
 		}
-		x.planFamily(b, st, q)
+		x.planFamily(b, st, q, l)
 	}
-	q.Sharing.Private = privateReason(st, q.Rerun)
+	q.Sharing.Private, q.Sharing.Cost = privateReason(st, q.Rerun), l.finish()
+	for _, c := range q.Columns { // events are compared by their names too
+		q.Sharing.Cost.Fixed += len(c.Name)
+	}
 	for i := range q.Columns {
 		if q.Rerun != nil || q.Groups != nil {
 			q.Columns[i].Key = slices.Contains(st.Result.Key, i)

@@ -33,7 +33,9 @@ func (b *liveBound) position(r route) int {
 }
 
 // planFamily sets the fields of q.Sharing that describe the bounds of a re-evaluated query.
-func (x *execution) planFamily(b *expr.Builder, st *rel.Statement, q *predicate.Query) {
+func (x *execution) planFamily(
+	b *expr.Builder, st *rel.Statement, q *predicate.Query, l *liveProgram,
+) {
 	r := q.Rerun
 	if r.Incremental == nil || r.Incremental.Total != nil || r.Reads != nil || r.Members != nil {
 		return
@@ -56,7 +58,7 @@ func (x *execution) planFamily(b *expr.Builder, st *rel.Statement, q *predicate.
 		if table < 0 || bound.position(list[numbers[table]]) < 0 || !x.usedOnce(st, bound.arg) {
 			continue
 		}
-		bound.holds = x.newRowProgram(b, bound.column.Index).condition([]*expr.Expr{c})
+		bound.holds = x.newRowProgram(b, bound.column.Index).condition([]*expr.Expr{c}).in(nil)
 		bounds = append(bounds, bound)
 		if !slices.Contains(q.Sharing.Bounded, bound.column.Name) {
 			q.Sharing.Bounded = append(q.Sharing.Bounded, bound.column.Name)
@@ -74,9 +76,8 @@ func (x *execution) planFamily(b *expr.Builder, st *rel.Statement, q *predicate.
 		others := slices.DeleteFunc(slices.Clone(e.Conditions), func(c *expr.Expr) bool {
 			return slices.ContainsFunc(bounds, func(bound liveBound) bool { return bound.condition == c })
 		})
-		if len(others) > 0 {
-			q.Sharing.Match[i] = x.newRowProgram(b, e.Table.First()).condition(others)
-		}
+		l.unbounded = append(l.unbounded, x.sourceFilter(b, e.Table, others, l))
+		q.Sharing.Match[i] = l.unbounded[i].in(nil)
 	}
 }
 

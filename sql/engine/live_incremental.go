@@ -50,13 +50,15 @@ func routes(st *rel.Statement) (effects []rel.Effect, list []route, numbers []in
 
 // incremental describes how changes affect a query. It returns nil if the query reads deleted
 // rows, which come and go without a change.
-func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.Incremental {
+func (x *execution) incremental(
+	b *expr.Builder, st *rel.Statement, l *liveProgram,
+) *predicate.Incremental {
 	if slices.ContainsFunc(st.Tables, func(t *rel.Table) bool { return t.Deleted }) {
 		return nil
 	}
 	var total *predicate.Total
 	if partial, calls := partialTotals(st); partial != nil {
-		st, total = partial, x.total(b, st, partial, calls)
+		st, total = partial, x.total(b, st, partial, calls, l)
 	}
 	effects, list, numbers := routes(st)
 	inc := &predicate.Incremental{Total: total, Routes: len(list), Windowed: st.Result.Limit != nil &&
@@ -72,10 +74,10 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 			inc.MemberRoutes = append(inc.MemberRoutes, numbers[i])
 			continue
 		}
-		source := predicate.Source{Table: e.Table.Def.ID, Reads: e.Reads, Route: numbers[i]}
-		if len(e.Conditions) > 0 {
-			source.Match = x.newRowProgram(b, e.Table.First()).condition(e.Conditions)
-		}
+		filter := x.sourceFilter(b, e.Table, e.Conditions, l)
+		l.sources = append(l.sources, filter)
+		source := predicate.Source{Table: e.Table.Def.ID, Reads: e.Reads, Route: numbers[i],
+			Match: filter.in(nil)}
 		source.Key = func(row []value.Value) (key []value.Value, ok bool) {
 			for _, link := range e.Links {
 				key = append(key, linkKey(link, row[link.Column]))
@@ -85,6 +87,17 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 		inc.Sources = append(inc.Sources, source)
 	}
 	return inc
+}
+
+// sourceFilter compiles the conditions on one table's rows. It returns nil if there are none.
+func (x *execution) sourceFilter(
+	b *expr.Builder, t *rel.Table, conditions []*expr.Expr, l *liveProgram,
+) rowTest {
+	if len(conditions) == 0 {
+		return nil
+	}
+	p := x.newRowProgram(b, t.First())
+	return p.condition(l.add(x.Ctx, p, conditions))
 }
 
 // linkKey returns what stands for a changed row's value in the key of a route.

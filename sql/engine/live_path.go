@@ -107,7 +107,7 @@ func (p pathPlanner) windowPath(
 	paths := p.compile(read, list)
 	for i, path := range paths {
 		if terms := order[:min(list[i].Sorted, len(order))]; !path.Sorted && len(terms) > 0 {
-			path.Rank = p.query.orderKey(program, terms)
+			path.Rank = orderKey(program, p.query.inline([]*expr.Expr{sortKey(terms)})[0]).in(nil)
 		}
 	}
 	return paths[0]

@@ -78,7 +78,7 @@ func (s *singleTable) inline(exprs []*expr.Expr) []*expr.Expr {
 // compileSingleTable compiles a query whose result follows from each changed row alone, or is a
 // window or a simple aggregate of such rows. It reports whether the query is one of those.
 func (x *execution) compileSingleTable(
-	b *expr.Builder, st *rel.Statement, q *predicate.Query,
+	b *expr.Builder, st *rel.Statement, q *predicate.Query, l *liveProgram,
 ) bool {
 	s, ok := asSingleTable(st)
 	r := &st.Result
@@ -93,12 +93,13 @@ func (x *execution) compileSingleTable(
 	}
 	p := x.newRowProgram(b, s.table.First())
 	s.conditions = s.inline(s.conditions)
-	if q.Match = p.condition(s.conditions); s.aggregate == nil {
+	if l.match = p.condition(l.add(x.Ctx, p, s.conditions)); s.aggregate == nil {
 		outputs := s.inline(st.Exprs())
-		q.Project, q.Shadowed = p.projection(outputs), s.shadowedKey(q.Columns, outputs)
+		l.project, q.Shadowed = p.projection(l.add(x.Ctx, p, outputs)), s.shadowedKey(q.Columns, outputs)
 	}
+	q.Match, q.Project = l.match.in(nil), l.project.in(nil)
 	if r.Limit != nil {
-		q.Window = s.window(p, r.OrderBy)
+		q.Window = x.window(&s, p, r.OrderBy, l)
 		q.Window.Limit, q.Window.Offset = liveLimit(b, r.Limit)
 	}
 	if s.table.Def.Bare == nil {
@@ -173,28 +174,38 @@ func (x *execution) narrow(b *expr.Builder, s *singleTable, q *predicate.Query) 
 		if t.Folded() { // key is the value's key under the collation
 			v, _, err = t.CutKey(value.AppendKey(nil, value.NewText(key.Str())))
 		}
-		if ok && err == nil && (t.Kind == value.Text || t.Kind >= value.Int8 && t.Kind <= value.Int64) {
+		if ok && err == nil && len(v.Str()) <= maxEqualBytes &&
+			(t.Kind == value.Text || t.Kind >= value.Int8 && t.Kind <= value.Int64) {
 			q.Equal = append(q.Equal, predicate.Equal{Column: column, Value: v})
 		}
 	}
 }
 
+// maxEqualBytes bounds a value in Query.Equal, which the hub encodes while it holds a lock.
+const maxEqualBytes = 1 << 10
+
 // window compiles an order. That of the primary key needs no sorting.
-func (s *singleTable) window(p *rowProgram, order []rel.Order) *predicate.Window {
+func (x *execution) window(
+	s *singleTable, p *rowProgram, order []rel.Order, l *liveProgram,
+) *predicate.Window {
 	if reverse, ok := opt.InKeyOrder(s.table, s.conditions, order); ok {
 		return &predicate.Window{Reverse: reverse}
 	}
-	return &predicate.Window{Order: s.orderKey(p, order)}
+	key := s.inline([]*expr.Expr{sortKey(order)})[0]
+	l.add(x.Ctx, p, key.Args)
+	if slices.ContainsFunc(key.Args, func(e *expr.Expr) bool { return hasBytes(e.Type) }) {
+		l.setExpensive("its sort keys copy texts")
+	}
+	l.order = orderKey(p, key)
+	return &predicate.Window{Order: l.order.in(nil)}
 }
 
-// orderKey returns a function that appends the sort key of a row.
-func (s *singleTable) orderKey(
-	p *rowProgram, order []rel.Order,
-) func([]byte, []value.Value) ([]byte, error) {
-	key := p.projection(s.inline([]*expr.Expr{sortKey(order)}))
-	return func(dst []byte, row []value.Value) ([]byte, error) {
+// orderKey returns a function that appends a result of sortKey for a row.
+func orderKey(p *rowProgram, key *expr.Expr) rowKey {
+	project := p.projection([]*expr.Expr{key})
+	return func(s *rowScope, dst []byte, row []value.Value) ([]byte, error) {
 		var room [1]value.Value
-		encoded, err := key(room[:0], row)
+		encoded, err := project(s, room[:0], row)
 		if err != nil {
 			return nil, err
 		}

@@ -64,10 +64,11 @@ func combiner(c *rel.Call) func(a, b value.Value) value.Value {
 
 // total describes how the rows of partial are combined into the row of st.
 func (x *execution) total(
-	b *expr.Builder, st, partial *rel.Statement, calls []*rel.Call,
+	b *expr.Builder, st, partial *rel.Statement, calls []*rel.Call, l *liveProgram,
 ) *predicate.Total {
-	project, regs := x.newRowProgram(b, 0).projection(st.Exprs()), b.NumRegs()
-	combine := func(partials iter.Seq[[]value.Value]) ([]value.Value, error) {
+	p := x.newRowProgram(b, 0)
+	project, regs := p.projection(l.add(x.Ctx, p, st.Exprs())), b.NumRegs()
+	l.combine = func(s *rowScope, partials iter.Seq[[]value.Value]) ([]value.Value, error) {
 		totals := make([]value.Value, regs)
 		for i, c := range calls {
 			total, add := &totals[c.Reg], combiner(c)
@@ -82,9 +83,9 @@ func (x *execution) total(
 				}
 			}
 		}
-		return project(nil, totals)
+		return project(s, nil, totals)
 	}
 	columns := x.columns(partial.Outputs)
 	predicate.RenameDuplicates(columns) // as for the result's own
-	return &predicate.Total{Columns: columns, Combine: combine}
+	return &predicate.Total{Columns: columns, Combine: l.combine.in(nil)}
 }

@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -43,12 +46,34 @@ func (p *rowProgram) read(exprs ...*expr.Expr) {
 	}
 }
 
+// rowTest and rowValues evaluate expressions for a row, in a scope that may be nil.
+type (
+	rowTest   func(s *rowScope, row []value.Value) (bool, error)
+	rowValues func(s *rowScope, dst, row []value.Value) ([]value.Value, error)
+)
+
+// in returns t for one scope, or nil if t is nil.
+func (t rowTest) in(s *rowScope) func(row []value.Value) (bool, error) {
+	if t == nil {
+		return nil
+	}
+	return func(row []value.Value) (bool, error) { return t(s, row) }
+}
+
+// in returns v for one scope, or nil if v is nil.
+func (v rowValues) in(s *rowScope) func(dst, row []value.Value) ([]value.Value, error) {
+	if v == nil {
+		return nil
+	}
+	return func(dst, row []value.Value) ([]value.Value, error) { return v(s, dst, row) }
+}
+
 // condition compiles a conjunction.
-func (p *rowProgram) condition(conditions []*expr.Expr) func(row []value.Value) (bool, error) {
+func (p *rowProgram) condition(conditions []*expr.Expr) rowTest {
 	p.read(conditions...)
 	test, columns := p.compiler.Test(expr.And(conditions...)), slices.Clone(p.columns)
-	return func(row []value.Value) (holds bool, err error) {
-		f := p.begin()
+	return func(s *rowScope, row []value.Value) (holds bool, err error) {
+		f := p.begin(s)
 		defer p.end(f, &err)
 		p.load(f, row, columns)
 		return test(&f.Frame), nil
@@ -56,24 +81,26 @@ func (p *rowProgram) condition(conditions []*expr.Expr) func(row []value.Value) 
 }
 
 // projection compiles a list of expressions.
-func (p *rowProgram) projection(
-	exprs []*expr.Expr,
-) func(dst, row []value.Value) ([]value.Value, error) {
+func (p *rowProgram) projection(exprs []*expr.Expr) rowValues {
 	if !slices.ContainsFunc(exprs, func(e *expr.Expr) bool { return e.Op != expr.OpColumn }) {
-		return func(dst, row []value.Value) ([]value.Value, error) {
-			for _, e := range exprs {
-				if e.Index-p.first >= len(row) {
+		positions := make([]int, len(exprs))
+		for i, e := range exprs {
+			positions[i] = e.Index - p.first
+		}
+		return func(_ *rowScope, dst, row []value.Value) ([]value.Value, error) {
+			for _, i := range positions {
+				if i >= len(row) {
 					return nil, fault.New(fault.Internal, "a row has only %d values", len(row))
 				}
-				dst = append(dst, row[e.Index-p.first])
+				dst = append(dst, row[i])
 			}
 			return dst, nil
 		}
 	}
 	p.read(exprs...)
 	evals, columns := p.compiler.CompileAll(exprs), slices.Clone(p.columns)
-	return func(dst, row []value.Value) (_ []value.Value, err error) {
-		f := p.begin()
+	return func(s *rowScope, dst, row []value.Value) (_ []value.Value, err error) {
+		f := p.begin(s)
 		defer p.end(f, &err)
 		p.load(f, row, columns)
 		for _, eval := range evals {
@@ -83,20 +110,74 @@ func (p *rowProgram) projection(
 	}
 }
 
+// constant evaluates an expression that reads no columns. It reports false if that fails, or needs
+// a string of more than maxBytes.
+func (p *rowProgram) constant(ctx context.Context, e *expr.Expr, maxBytes int) (value.Value, bool) {
+	switch e.Op {
+	case expr.OpConst:
+		return e.Value, true
+	case expr.OpArg:
+		return p.args[e.Index], true
+	}
+	c := expr.Compiler{}
+	e.Walk(func(e *expr.Expr) bool {
+		if e.Op == expr.OpLet {
+			c.Layout.Regs = max(c.Layout.Regs, e.Index+1)
+		}
+		return true
+	})
+	eval := c.Compile(e)
+	f := &expr.Frame{Args: p.args, Env: &p.env, Ctx: ctx,
+		Limits: expr.Limits{Memory: 4 * int64(maxBytes), String: min(maxBytes, p.engine.limits.String)}}
+	f.Allocate(c.Layout)
+	v := eval(f)
+	return v, f.Err() == nil
+}
+
+// rowScope makes evaluations take turns and end with a context, and charges their memory. It is
+// used by one goroutine. Without a scope, they are limited only by maxRowTime and the engine's
+// limits for a statement.
+type rowScope struct {
+	ctx    context.Context
+	memory *memory.Account
+	frames map[*rowProgram]*rowFrame
+}
+
+// release drops the frames, with the values in their registers. The account stays charged.
+func (s *rowScope) release() { *s = rowScope{} }
+
 // rowFrame is a frame that is its own context, with a time limit for each row.
 type rowFrame struct {
 	expr.Frame
 	limit rowTimeLimit
+	scope *rowScope // nil for a frame of the program's pool
 }
 
-func (p *rowProgram) begin() *rowFrame {
-	f, ok := p.frames.Get().(*rowFrame)
-	if !ok {
-		f = &rowFrame{Frame: expr.Frame{Args: p.args, Env: &p.env, Limits: p.engine.limits}}
-		f.Ctx = &f.limit
-		f.Allocate(p.compiler.Layout)
+func (p *rowProgram) begin(s *rowScope) (f *rowFrame) {
+	if s == nil {
+		f, _ = p.frames.Get().(*rowFrame)
+	} else {
+		f = s.frames[p]
+	}
+	if f == nil {
+		f = p.newFrame(s)
 	}
 	f.limit.began = time.Time{}
+	return f
+}
+
+func (p *rowProgram) newFrame(s *rowScope) *rowFrame {
+	f := &rowFrame{Frame: expr.Frame{Args: p.args, Env: &p.env, Limits: p.engine.limits}, scope: s}
+	f.Ctx = &f.limit
+	f.Allocate(p.compiler.Layout)
+	if s != nil {
+		f.Env = new(p.env)
+		f.Env.Memory, f.limit.parent = s.memory, s.ctx
+		if s.frames == nil {
+			s.frames = make(map[*rowProgram]*rowFrame)
+		}
+		s.frames[p] = f
+	}
 	return f
 }
 
@@ -114,8 +195,18 @@ func (p *rowProgram) end(f *rowFrame, err *error) {
 		*err = p.engine.panicked(cause)
 	case f.Err() != nil:
 		*err = fault.From(f.Err())
+	case f.scope != nil:
+		return
 	default:
+		for _, i := range p.columns { // the pool must not keep the row in memory
+			f.Regs[p.first+i] = value.NullValue
+		}
 		p.frames.Put(f)
+		return
+	}
+	if f.scope != nil {
+		f.Shrink(int(f.Used()))
+		delete(f.scope.frames, p)
 	}
 }
 
@@ -124,18 +215,28 @@ const maxRowTime = 2 * time.Second
 
 // rowTimeLimit is a context whose clock starts when it is first checked, which most evaluations
 // never do.
-type rowTimeLimit struct{ began time.Time }
+type rowTimeLimit struct {
+	began time.Time
+	// parent, if not nil, has the task that takes turns. Its waits don't count.
+	parent context.Context
+}
 
 func (*rowTimeLimit) Deadline() (time.Time, bool) { return time.Time{}, false }
 func (*rowTimeLimit) Done() <-chan struct{}       { return nil }
 func (*rowTimeLimit) Value(any) any               { return nil }
 
 func (l *rowTimeLimit) Err() error {
+	now := time.Now()
 	if l.began.IsZero() {
-		l.began = time.Now()
-	} else if time.Since(l.began) > maxRowTime {
+		l.began = now
+	} else if now.Sub(l.began) > maxRowTime {
 		return fault.New(fault.StatementTimeout,
 			"evaluating an expression for one row took longer than %s; simplify it", maxRowTime)
 	}
-	return nil
+	if l.parent == nil {
+		return nil
+	}
+	err := fair.Yield(l.parent)
+	l.began = l.began.Add(time.Since(now))
+	return err
 }

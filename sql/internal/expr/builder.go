@@ -107,15 +107,15 @@ func (b *Builder) Guard(check func(args []value.Value) bool) {
 
 // Pin makes the plan valid only while an argument has its current value, and returns it.
 func (b *Builder) Pin(index int) value.Value {
-	v := copyOf(b.Args[index])
+	v := CopyOf(b.Args[index])
 	b.Grow(len(v.Str()))
 	b.captured += valueBytes + len(v.Str())
 	b.Guard(func(args []value.Value) bool { return args[index] == v })
 	return v
 }
 
-// copyOf returns v with its own string, so that it does not retain a request.
-func copyOf(v value.Value) value.Value {
+// CopyOf returns v with its own string, so that it does not retain a request.
+func CopyOf(v value.Value) value.Value {
 	if v.Kind().Form() == value.FormString {
 		return value.NewString(v.Kind(), strings.Clone(v.Str()))
 	}
@@ -164,7 +164,7 @@ func (b *Builder) Constant(e *Expr) (v value.Value, ok bool) {
 	eval := c.Compile(e)
 	f := &Frame{Args: b.Args, Env: b.Env, Ctx: b.Ctx, Limits: b.Limits}
 	f.Allocate(c.Layout)
-	v = copyOf(eval(f))
+	v = CopyOf(eval(f))
 	b.captured += bytesPerConstantByte * len(v.Str())
 	b.Fail(f.Err())
 	return v, f.Err() == nil
