@@ -111,11 +111,3 @@ func (e *Event) setKey(q *predicate.Query, full, projected []value.Value) {
 
 // seqColumn is the column _seq of an Append's row.
 var seqColumn = result.Column{Name: system.ColSeq, Kind: value.Int64, NotNull: true}
-
-// detached returns v in memory of its own.
-func detached(v value.Value) value.Value {
-	if v.Kind().Form() == value.FormString {
-		return value.NewString(v.Kind(), strings.Clone(v.Str()))
-	}
-	return v
-}

@@ -1,10 +1,12 @@
 package live
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
@@ -106,26 +108,61 @@ type lookup struct {
 	all    bool
 }
 
-// lookups reads the values of each change, with no lock held.
+// lookups reads the values of each change, with no lock held. It leaves out the indexes that
+// exceed the budget.
 func (j *job) lookups(im *images) {
-	for i, c := range j.changes {
+	for i := 0; i < len(j.changes) && len(j.indexes) > 0; i++ {
+		c := j.changes[i]
 		im.owner = c.User
 		im.set(c.Seq, c.Old, c.New)
-		for _, x := range j.indexes {
-			l := lookup{index: x, change: i}
-			if err := im.load(x.table); err != nil {
-				l.all = true
+		j.indexes = slices.DeleteFunc(j.indexes, func(x *valueIndex) bool {
+			l, ok := x.lookup(im, j.budget)
+			if l.change = i; ok {
+				j.looked = append(j.looked, l)
 			} else {
-				if im.old != nil {
-					l.values[0] = x.values(im.before)
-				}
-				if im.new != nil {
-					l.values[1] = x.values(im.after)
-				}
+				j.unindexed = append(j.unindexed, x)
 			}
-			j.looked = append(j.looked, l)
-		}
+			return !ok
+		})
 	}
+}
+
+// lookup returns the values of the current change, or false if that exceeds the budget.
+func (x *valueIndex) lookup(im *images, budget *workBudget) (l lookup, ok bool) {
+	l.index = x
+	if err := im.load(x.table); err != nil {
+		l.all = true
+		return l, budget.spend(lookupWork)
+	}
+	work := lookupWork
+	if im.old != nil {
+		work += x.keyWork(im.before)
+	}
+	if im.new != nil {
+		work += x.keyWork(im.after)
+	}
+	if !budget.spend(work) {
+		return l, false
+	}
+	if im.old != nil {
+		l.values[0] = x.values(im.before)
+	}
+	if im.new != nil {
+		l.values[1] = x.values(im.after)
+	}
+	return l, true
+}
+
+// keyWork returns the work of values for a row.
+func (x *valueIndex) keyWork(row []value.Value) (work int) {
+	for _, e := range x.columns {
+		perByte := exactKeyWorkPerByte
+		if x.table.Columns[e.Column].Type.Folded() {
+			perByte = liveshare.KeyWorkPerByte
+		}
+		work += visitWork + perByte*len(row[e.Column].Str())
+	}
+	return work
 }
 
 // values returns the key of a row in the index, "" for one that no equality
@@ -142,37 +179,35 @@ func (x *valueIndex) values(row []value.Value) string {
 }
 
 // findLocked adds the groups that the changes concern and that have somebody
-// to tell.
+// to tell. Where that exceeds the budget, it adds all groups of an index as postponed.
 func (j *job) findLocked() {
-	if len(j.looked) == 0 {
+	if len(j.looked)+len(j.unindexed) == 0 {
 		return
 	}
 	found := make(map[*group]*groupJob)
+	jobOf := func(g *group) *groupJob {
+		gj := found[g]
+		if gj == nil {
+			gj = newGroupJob(g)
+			found[g], j.groups = gj, append(j.groups, gj)
+		}
+		return gj
+	}
 	j.touched = make([][]*groupJob, len(j.changes))
-	matches := 0
 	take := func(i int, groups map[*group]struct{}) {
-		matches += len(groups)
+		j.budget.left -= len(groups) * matchWork
 		for g := range groups {
 			if g.live == 0 {
 				continue
 			}
-			gj := found[g]
-			if gj == nil {
-				gj = &groupJob{group: g, composer: composer{query: g.query, keyed: g.keyed}}
-				found[g] = gj
-				j.groups = append(j.groups, gj)
+			if gj := jobOf(g); !gj.postponed {
+				j.touched[i] = append(j.touched[i], gj)
 			}
-			j.touched[i] = append(j.touched[i], gj)
 		}
 	}
 	for _, l := range j.looked {
-		if matches > publishMatches { // any group may be concerned by the remaining changes
-			for _, x := range j.indexes {
-				for _, groups := range x.groups {
-					take(l.change, groups)
-				}
-			}
-			j.postponed = true
+		if j.budget.exhausted() { // any group may be concerned by the remaining changes
+			j.unindexed = append(j.unindexed, j.indexes...)
 			break
 		}
 		if l.all {
@@ -184,6 +219,15 @@ func (j *job) findLocked() {
 		take(l.change, l.index.groups[l.values[0]])
 		if l.values[1] != l.values[0] {
 			take(l.change, l.index.groups[l.values[1]])
+		}
+	}
+	for _, x := range j.unindexed {
+		for _, groups := range x.groups {
+			for g := range groups {
+				if g.live > 0 {
+					jobOf(g).postponed = true
+				}
+			}
 		}
 	}
 	j.looked = nil

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -89,7 +90,7 @@ type conflation struct {
 // remove tells of the rows of a stream that had expired and were removed since the base.
 // Others may have come in their places, so this is done first.
 func (c *conflation) remove() error {
-	im := images{source: c.sub.hub.opts.Source, owner: c.user}
+	im := c.images()
 	for i := range c.gone {
 		g := &c.gone[i]
 		if !c.had(g) {
@@ -112,7 +113,7 @@ func (c *conflation) had(g *goneRow) bool {
 // were all.
 func (c *conflation) follow(ctx context.Context, most int) (whole bool, err error) {
 	opts := &c.sub.hub.opts
-	im := images{source: opts.Source, owner: c.user}
+	im := c.images()
 	changes := c.rows.Changes(ctx, c.view, c.user, c.pos)
 	defer func() {
 		if closed := changes.Close(); err == nil {
@@ -121,7 +122,7 @@ func (c *conflation) follow(ctx context.Context, most int) (whole bool, err erro
 	}()
 	size := 0
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
 		c.rowsRead++
@@ -205,7 +206,7 @@ func (c *conflation) judge(
 }
 
 func (c *conflation) hold(e *Event, pk []byte) {
-	e.id = string(pk)
+	e.setID(pk)
 	if c.held != nil {
 		c.events = append(c.events, c.held)
 	}

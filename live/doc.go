@@ -93,7 +93,9 @@
 // pull: Notify signals that messages are available, and Poll returns them. Only
 // Poll reads the store for a subscription, a bounded amount at a time, from a
 // view that it releases before returning. A slow subscriber therefore holds
-// neither a view nor a goroutine.
+// neither a view nor a goroutine. Publish evaluates only cheap queries, within a
+// budget; the subscribers of the others read each change from history. See
+// publish_limit.go.
 //
 // A subscription first registers, then loads its snapshot page by page, then
 // replays the change index from S, and becomes live once it has read everything

@@ -67,7 +67,7 @@ func (k *extremes) offer(g *glance, i int, vals []value.Value) {
 	cell := g.query.Groups.Cells[i]
 	t := tally{most: k.values[i]}
 	if v := vals[cell.From]; !v.IsNull() && t.rank(cell, v) {
-		k.values[i], k.stale[i] = detached(v), false
+		k.values[i], k.stale[i] = t.most, false
 	}
 }
 
@@ -78,7 +78,7 @@ func (k *extremes) update(ctx context.Context, g *glance, since clock.Seq) (ok b
 	}
 	changes := g.rows.Changes(ctx, g.view, g.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := images{source: g.hub.opts.Source, owner: g.user}
+	im := g.images()
 	for n := 1; changes.Next(); n++ {
 		if n > g.hub.opts.ScanRows || n%ctxEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()

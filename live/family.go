@@ -152,11 +152,7 @@ func (g *glance) locate(dirty *dirtyKeys) []liveshare.Location {
 // alone, which reports any error.
 func (k *incremental) computeUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
 	unbounded := *k
-	unbounded.plan = new(*k.plan)
-	unbounded.plan.Sources = slices.Clone(k.plan.Sources)
-	for i, match := range k.query.Sharing.Match {
-		unbounded.plan.Sources[i].Match = match
-	}
+	unbounded.plan = withFilters(k.plan, g.query.Sharing.Match)
 	dirty, ok, err := unbounded.findDirtyKeys(ctx, g, since)
 	if err != nil || !ok || dirty.bytes > maxSharedBytes {
 		return nil

@@ -150,7 +150,7 @@ func (k *groups) of(vals []value.Value) *bucket {
 	one := &bucket{keys: make([]value.Value, len(keys)), changed: true,
 		tallies: make([]tally, len(k.query.Groups.Cells))}
 	for i, c := range keys {
-		one.keys[i] = vals[c]
+		one.keys[i] = detached(vals[c])
 	}
 	k.found[string(k.key)] = one
 	k.list = append(k.list, one)
@@ -245,7 +245,7 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 	}
 	changes := g.rows.Changes(ctx, g.view, g.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := images{source: g.hub.opts.Source, owner: g.user}
+	im := g.images()
 	most := k.rows + g.hub.opts.ScanRows
 	for n := 1; changes.Next(); n++ {
 		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
@@ -301,6 +301,9 @@ func (g *glance) match(rec row.Record, dst []value.Value) ([]value.Value, bool, 
 	g.rowsRead++
 	if rec.Deleted || rec.Seq < g.expired {
 		return dst, false, nil
+	}
+	if err := g.work.chargeRows(&rec, nil); err != nil {
+		return dst, false, err
 	}
 	dst, err := decodeRow(dst, g.hub.opts.Source, g.query.Table, g.user, rec)
 	if err != nil {

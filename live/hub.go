@@ -22,6 +22,7 @@ type Hub struct {
 	reads sync.WaitGroup // Polls that hold a view
 
 	computing *fair.Slots // bounds the results that are being computed
+	reading   *fair.Slots // bounds the snapshots and replays that are being read
 	scheduler *fair.Scheduler
 
 	mu struct {
@@ -33,6 +34,8 @@ type Hub struct {
 		owners map[ident.UserID]int       // subscriptions of each
 		asked  map[ident.UserID]time.Time // when those of an owner were; see askClients
 		shards map[ident.ShardID]*shard
+		// queries has the charges for compiled queries; see memory_subscription.go.
+		queries map[queryKey]*queryCharge
 	}
 }
 
@@ -40,15 +43,21 @@ type Hub struct {
 // processors, so that a slow one does not hold up the others.
 const computingPerProcessor = 16
 
+// readingPerProcessor is the same for snapshots and replays. They have slots of their own, so that
+// they don't wait for results that take seconds.
+const readingPerProcessor = 64
+
 // New returns a Hub that reads from opts.Source.
 func New(opts Options) *Hub {
 	h := &Hub{opts: opts.withDefaults()}
 	h.total = h.opts.Total
 	procs := runtime.GOMAXPROCS(0)
 	h.computing = fair.NewSlots(fair.Limits{Shared: computingPerProcessor * procs, PerUser: procs})
+	h.reading = fair.NewSlots(fair.Limits{Shared: readingPerProcessor * procs, PerUser: 2 * procs})
 	h.scheduler = fair.NewScheduler()
 	h.mu.subs = make(map[ident.LiveID]*Subscription)
 	h.mu.owners, h.mu.asked = make(map[ident.UserID]int), make(map[ident.UserID]time.Time)
+	h.mu.queries = make(map[queryKey]*queryCharge)
 	h.mu.shards = make(map[ident.ShardID]*shard)
 	return h
 }
@@ -98,15 +107,13 @@ func (h *Hub) Subscribe(spec Spec) (*Subscription, error) {
 	if err := h.checkSpec(&spec); err != nil {
 		return nil, err
 	}
-	account, err := h.chargeQuery(&spec)
-	if err != nil {
+	s := newSubscription(h, spec)
+	if err := s.openAccounts(spec.Query); err != nil {
 		return nil, err
 	}
-	s := newSubscription(h, spec)
-	s.memory = account
 	sh := h.opts.Source.Shard(spec.Query.Table, spec.User)
 	if err := h.register(s, sh); err != nil {
-		account.Close()
+		s.closeAccounts()
 		if fault.Is(err, fault.SubscriptionLimit) {
 			h.askClients(s.owner)
 		}
@@ -180,7 +187,7 @@ func (h *Hub) askClients(owner ident.UserID) {
 
 // forget takes an ended subscription out of listings and limits.
 func (h *Hub) forget(s *Subscription) {
-	s.memory.Close()
+	s.closeAccounts()
 	if s.onEnd != nil {
 		s.onEnd()
 	}

@@ -103,7 +103,7 @@ func (k *incremental) scanHistory(
 	}
 	changes := rows.Changes(ctx, g.view, g.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := images{source: opts.Source, owner: g.user}
+	im := g.images()
 	maxKeys := min(max(len(k.rows)/2, minDirtyKeys), maxDirtyKeys)
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {

@@ -52,8 +52,8 @@ func (c *rowCollector) add(row computedRow) error {
 	if e == nil || !row.storedIn(e) {
 		n, values := len(row.values), slices.Concat(row.values, row.keys)
 		e = &entry{id: string(c.id), repeat: repeat, sort: row.sort,
-			row: values[:n:n], routeKeys: values[n:], key: keyValues(q.Columns, values)}
-		if err := c.glance.memory.Grow(e.size()); err != nil {
+			row: values[:n:n], routeKeys: values[n:]}
+		if err := e.adopt(q, c.glance.memory); err != nil {
 			return err
 		}
 	}

@@ -66,6 +66,7 @@ func asRead(t *ddl.Table, decoded []value.Value) []value.Value {
 // change. It is used by one goroutine.
 type images struct {
 	source   Source
+	work     *workspace // nil on the commit path
 	owner    ident.UserID
 	seq      clock.Seq
 	old, new *row.Record
@@ -88,6 +89,9 @@ func (im *images) set(seq clock.Seq, old, new *row.Record) {
 
 func (im *images) load(t *ddl.Table) (err error) {
 	if im.table == nil || im.table.ID != t.ID || im.table.Version != t.Version {
+		if err := im.work.chargeRows(im.old, im.new); err != nil {
+			return err
+		}
 		for i, rec := range [...]*row.Record{im.old, im.new} {
 			if rec == nil {
 				continue
@@ -147,7 +151,7 @@ func (c *composer) add(out []*Event, im *images, last bool) ([]*Event, error) {
 // hold holds e back, and appends the event that was held before.
 func (c *composer) hold(out []*Event, im *images, e *Event) []*Event {
 	if c.keyed && e.id == "" {
-		e.id = string(im.pk)
+		e.setID(im.pk)
 	}
 	if c.held != nil {
 		out = append(out, c.held)
@@ -228,8 +232,19 @@ func newEvent(p projectedChange, im *images) *Event {
 			e.setOld(q, im.before, old, now)
 		}
 	}
+	e.detach(im)
 	e.measure()
 	return e
+}
+
+// detach makes e keep no more of the change's records than it shows.
+func (e *Event) detach(im *images) {
+	for _, r := range e.Rows {
+		detachFrom(im.new, r)
+	}
+	for _, r := range e.Old {
+		detachFrom(im.old, r)
+	}
 }
 
 // ages reports whether the old row of a stream has expired, or is so close to it that who
@@ -245,8 +260,11 @@ func matches(q *predicate.Query, r *row.Record, vals []value.Value) (bool, error
 	return q.Match(vals)
 }
 
-func project(q *predicate.Query, vals []value.Value) ([]value.Value, error) {
-	return q.Project(make([]value.Value, 0, len(q.Columns)), vals)
+// project returns the projection of vals, which were decoded from rec, as a row that may be kept.
+func project(q *predicate.Query, rec *row.Record, vals []value.Value) ([]value.Value, error) {
+	projected, err := q.Project(make([]value.Value, 0, len(q.Columns)), vals)
+	detachFrom(rec, projected)
+	return projected, err
 }
 
 func equal(a, b []value.Value) bool {
@@ -304,6 +322,11 @@ const eventOverhead = 256
 
 func (e *Event) measure() {
 	e.size = eventOverhead
+	for _, columns := range [2][]result.Column{e.Columns, e.OldColumns} {
+		for i := range columns {
+			e.size += len(columns[i].Name) // the encoding repeats them
+		}
+	}
 	for _, rows := range [2][][]value.Value{e.Rows, e.Old} {
 		for _, r := range rows {
 			e.size += rowSize(r)
@@ -312,6 +335,17 @@ func (e *Event) measure() {
 	if e.Append != nil {
 		e.size += len(e.Append.Text)
 	}
+}
+
+// setID sets the key of the event's row, after measure.
+func (e *Event) setID(pk []byte) { e.id, e.size = string(pk), e.size+len(pk) }
+
+// memorySize returns the size of e, which may be nil.
+func (e *Event) memorySize() int {
+	if e == nil {
+		return 0
+	}
+	return e.size
 }
 
 func rowSize(r []value.Value) int {

@@ -8,6 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -186,7 +188,7 @@ func (k *kept) resume(ctx context.Context, s *Subscription) error {
 	why := CursorUnknown
 	ok, err := s.allowsCursor(from)
 	if ok { // otherwise an error of the filter could quote a past row
-		why, err = k.result.unchanged(ctx, from, a.pos)
+		why, err = k.result.unchanged(ctx, s, from, a.pos)
 	}
 	if err != nil {
 		return err
@@ -222,25 +224,35 @@ const alterTime = time.Minute
 
 // unchanged returns why the result at a cursor may differ from that at pos, ""
 // when it does not.
-func (r *keptResult) unchanged(ctx context.Context, cursor, pos clock.Seq) (ResyncReason, error) {
+func (r *keptResult) unchanged(ctx context.Context, s *Subscription, cursor, pos clock.Seq) (
+	why ResyncReason, err error,
+) {
 	if readsMembers(r.query) {
 		return StateNotKept, nil
 	}
-	g, err := r.open()
+	slot, err := s.hub.reading.Acquire(ctx, s.claim())
 	if err != nil {
 		return "", err
 	}
-	defer g.view.Release()
-	for _, t := range r.query.Follows() {
-		rows, why, err := g.historySince(t, cursor)
-		if why == "" && err == nil {
-			why, err = g.unchanged(ctx, t, rows, min(cursor, pos), max(cursor, pos))
+	defer slot.Release()
+	err = s.compute(ctx, func(ctx context.Context, _ *cost.Usage) error {
+		g, err := r.openFor(ctx, s)
+		if err != nil {
+			return err
 		}
-		if why != "" || err != nil {
-			return why, err
+		defer g.close()
+		for _, t := range r.query.Follows() {
+			var rows table.Table
+			if rows, why, err = g.historySince(t, cursor); why == "" && err == nil {
+				why, err = g.unchanged(ctx, t, rows, min(cursor, pos), max(cursor, pos))
+			}
+			if why != "" || err != nil {
+				return err
+			}
 		}
-	}
-	return "", nil
+		return nil
+	})
+	return why, err
 }
 
 // unchanged looks for a change of a table after lo, up to hi, that concerns the
@@ -256,9 +268,9 @@ func (g *glance) unchanged(
 	}
 	changes := rows.Changes(ctx, g.view, g.user, lo)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := images{source: g.hub.opts.Source, owner: g.user}
+	im := g.images()
 	for n := 1; changes.Next() && changes.Entry().Seq <= hi; n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return "", ctx.Err()
 		}
 		concerns, err := g.concerns(changes, t, &im)

@@ -186,14 +186,16 @@ type Event struct {
 	// Commit marks this query's last event in a commit. Save its Seq as the cursor.
 	Commit bool
 
-	row   clock.Seq // of the row's version, also where Seq is not
-	old   clock.Seq // of the version before, of a stream
-	same  bool      // an Update for who lacks that one: the query shows no difference
-	id    string    // of the entry of a kept result; the row's key for who left rows out
-	size  int       // bytes, for the bounds of queues
-	once  sync.Once
-	body  []byte
-	users atomic.Int32 // that hold the body
+	row  clock.Seq // of the row's version, also where Seq is not
+	old  clock.Seq // of the version before, of a stream
+	same bool      // an Update for who lacks that one: the query shows no difference
+	id   string    // of the entry of a kept result; the row's key for who left rows out
+	size int       // bytes, for the bounds of queues
+
+	encoding sync.Mutex
+	encoded  atomic.Bool // body is set
+	body     []byte
+	users    atomic.Int32 // that hold the body
 }
 
 // Append describes text that was appended to a column.
@@ -212,8 +214,27 @@ func (e *Event) Step() bool { return e.row == 0 }
 // all subscriptions. All callers must pass the same function, and must not modify the
 // result. Encoded blocks while another goroutine is encoding e.
 func (e *Event) Encoded(enc func(*Event) []byte) []byte {
-	e.once.Do(func() { e.body = enc(e) })
-	return e.body
+	body, _ := e.TryEncoded(func(e *Event) ([]byte, error) { return enc(e), nil })
+	return body
+}
+
+// TryEncoded is [Event.Encoded] for a function that may fail, such as for lack of memory. A failure
+// is not cached, so the next caller tries again.
+func (e *Event) TryEncoded(enc func(*Event) ([]byte, error)) ([]byte, error) {
+	if e.encoded.Load() {
+		return e.body, nil
+	}
+	e.encoding.Lock()
+	defer e.encoding.Unlock()
+	if !e.encoded.Load() {
+		body, err := enc(e)
+		if err != nil {
+			return nil, err
+		}
+		e.body = body
+		e.encoded.Store(true)
+	}
+	return e.body, nil
 }
 
 // Hold adds a reference to the encoded form of e while it is being sent. Its size

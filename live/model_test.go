@@ -22,7 +22,7 @@ var topics = []string{"a", "b", "c"}
 func randomFollow(rnd *rand.Rand) follow {
 	return follow{
 		topic: []string{"", "a", "b"}[rnd.IntN(3)],
-		seq:   rnd.IntN(4) == 0, blind: rnd.IntN(2) == 0,
+		seq:   rnd.IntN(4) == 0, blind: rnd.IntN(2) == 0, expensive: rnd.IntN(4) == 0,
 	}
 }
 

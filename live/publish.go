@@ -9,12 +9,13 @@ import (
 type job struct {
 	changes []*Change
 	groups  []*groupJob // all that are told
-	scans   int         // the first of groups, which look at every change
+	scans   int         // the first of groups, which are cheap and look at every change
 	indexes []*valueIndex
 	looked  []lookup
-	touched [][]*groupJob // the other groups that each change may concern
-	// postponed means that the job costs too much for the commit path; see publish_limit.go.
-	postponed bool
+	touched [][]*groupJob // the other cheap groups that each change may concern
+	budget  *workBudget   // of the feed's owner
+	// unindexed has the indexes whose lookups have exceeded the budget.
+	unindexed []*valueIndex
 }
 
 // groupJob is what one Publish has to tell the subscriptions of one query.
@@ -23,6 +24,13 @@ type groupJob struct {
 	composer composer
 	events   []*Event
 	err      error
+	// postponed means that the subscriptions read the changes from history; see publish_limit.go.
+	postponed bool
+}
+
+func newGroupJob(g *group) *groupJob {
+	return &groupJob{group: g, composer: composer{query: g.query, keyed: g.keyed},
+		postponed: isExpensive(g.query)}
 }
 
 // Publish delivers commits to subscribers. changes must consist of whole commits that
@@ -41,13 +49,14 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 		return
 	}
 	jobs := sh.begin(applied, changes)
+	assignBudgets(jobs)
 	im := images{source: h.opts.Source}
 	for _, j := range jobs {
 		j.lookups(&im)
 	}
 	sh.find(jobs)
 	for _, j := range jobs {
-		j.postponed = j.postponed || !j.compose(&im)
+		j.compose(&im)
 	}
 	// Mark the materialized results first. Otherwise Progress could report a cursor that covers
 	// these commits, and clients would then skip their events.
@@ -91,11 +100,11 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 	}
 	var jobs []*job
 	for _, f := range feeds {
-		for _, g := range f.liveGroups() {
-			f.job.groups = append(f.job.groups,
-				&groupJob{group: g, composer: composer{query: g.query, keyed: g.keyed}})
+		for _, g := range f.scanned {
+			if g.live > 0 {
+				f.job.addScan(newGroupJob(g))
+			}
 		}
-		f.job.scans = len(f.job.groups)
 		for _, x := range f.byValue {
 			f.job.indexes = append(f.job.indexes, x)
 		}
@@ -105,6 +114,15 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 		f.job = nil
 	}
 	return jobs
+}
+
+// addScan adds a group that any change may concern.
+func (j *job) addScan(g *groupJob) {
+	j.groups = append(j.groups, g)
+	if !g.postponed {
+		j.groups[j.scans], j.groups[len(j.groups)-1] = g, j.groups[j.scans]
+		j.scans++
+	}
 }
 
 // find looks up whom the changes concern. Who becomes live from here on has
@@ -118,28 +136,25 @@ func (sh *shard) find(jobs []*job) {
 }
 
 // compose builds each group's events. A change is decoded once for all groups
-// of one schema version. It reports false if it ran out of time.
-func (j *job) compose(im *images) bool {
-	var timer publishTimer
+// of one schema version.
+func (j *job) compose(im *images) {
 	scans := j.groups[:j.scans]
 	var open []*groupJob // of the present commit
 	for i, c := range j.changes {
+		if j.budget.exhausted() {
+			j.postponeAll()
+			return
+		}
 		im.owner = c.User
 		im.set(c.Seq, c.Old, c.New)
 		im.pk, im.expired = c.PK, c.Expired
 		im.shared.enabled = c.Last && len(j.groups) > 1
 		for _, g := range scans {
-			if timer.expired() {
-				return false
-			}
-			g.add(im, c.Last)
+			g.add(im, c.Last, j.budget)
 		}
 		if j.touched != nil {
 			for _, g := range j.touched[i] {
-				if timer.expired() {
-					return false
-				}
-				g.add(im, false)
+				g.add(im, false, j.budget)
 			}
 			open = append(open, j.touched[i]...)
 		}
@@ -153,17 +168,22 @@ func (j *job) compose(im *images) bool {
 	for _, g := range j.groups {
 		g.flush()
 	}
-	return true
 }
 
-func (g *groupJob) add(im *images, last bool) {
-	if g.err == nil {
+func (g *groupJob) add(im *images, last bool, budget *workBudget) {
+	if budget.left -= visitWork; g.err != nil || g.postponed {
+		return
+	}
+	if g.err = im.load(g.composer.query.Table); g.err != nil {
+		return
+	}
+	if g.postponed = !budget.spend(evaluationWork(g.composer.query, im)); !g.postponed {
 		g.events, g.err = g.composer.add(g.events, im, last)
 	}
 }
 
 func (g *groupJob) flush() {
-	if g.err == nil {
+	if g.err == nil && !g.postponed {
 		g.events = g.composer.flush(g.events)
 	}
 }
@@ -175,12 +195,12 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*job) (wake, over []*Subscrip
 	defer sh.mu.Unlock()
 	sh.told = max(sh.told, applied)
 	for _, j := range jobs {
-		if j.postponed {
-			wake = j.postponeLocked(wake)
-			continue
-		}
 		for _, g := range j.groups {
-			wake = g.deliverLocked(wake)
+			if g.postponed {
+				wake = g.group.postponeLocked(j.changes[0].Seq, wake)
+			} else {
+				wake = g.deliverLocked(wake)
+			}
 		}
 	}
 	for _, s := range wake {

@@ -1,52 +1,107 @@
 package live
 
-import "time"
-
-// Publish runs on the commit path, and evaluates each query of an owner for each of that owner's
-// changes. With many or slow queries and a large write, that would delay everybody's writes. So
-// Publish gives up on a feed that costs too much, and its subscriptions read these changes from
-// history, as slow subscribers do. That work takes turns with other users' work.
-const (
-	publishTime    = 10 * time.Millisecond // for the queries of one feed
-	publishMatches = 1 << 17               // pairs of a change and a query found by value
-	clockEvery     = 8                     // evaluations between two readings of the clock
+import (
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// publishTimer measures the time that Publish spends on one feed.
-type publishTimer struct {
-	evaluations    int
-	last           time.Time
-	spent, longest time.Duration
-}
+// Publish runs on the commit path: all writers wait for it, and in a cluster so does the node's
+// only applier. Two rules keep one user's queries from delaying everybody's writes:
+//
+//  1. Publish never evaluates an expensive query; see liveshare.Cost.
+//  2. The work of a cheap query for a row is known beforehand, and is taken from a budget before
+//     it is done. Each owner has one for each call, so no user can use up a stranger's.
+//
+// A query that is expensive, or for which the budget does not suffice, is postponed: its
+// subscriptions read these changes from history, as slow subscribers do. That work takes turns with
+// other users' work, and is charged to each subscriber.
+//
+// Watching the clock was rejected: it notices a slow evaluation only after the writers have waited
+// for it, and on a busy machine it postpones cheap ones. Postponing all queries was rejected too:
+// subscribers would no longer share events, which makes delivery up to twice as expensive.
 
-// expired counts one evaluation, and reports whether the feed has used up its time. The longest
-// interval does not count, since the process may not have been running then.
-func (t *publishTimer) expired() bool {
-	if t.evaluations++; t.evaluations%clockEvery != 0 {
+// Amounts of work, in the unit of liveshare.Cost.Work.
+const (
+	// An owner's budget is ownerWork, and a small part of what the changes took to apply.
+	ownerWork    = 8 << 20
+	changeCredit = 1 << 10
+	byteCredit   = 2
+
+	visitWork           = 16  // for looking at a group or a column
+	matchWork           = 64  // for a group that an index has found
+	lookupWork          = 256 // for the keys of one change in one index
+	eventWork           = 512 // for an event, apart from its columns
+	exactKeyWorkPerByte = 4
+)
+
+// workBudget is the work that one Publish may still do for one owner's queries.
+type workBudget struct{ left int }
+
+// spend takes work from the budget, and reports whether there was enough.
+func (b *workBudget) spend(work int) bool {
+	if work > b.left {
 		return false
 	}
-	now := time.Now()
-	if !t.last.IsZero() {
-		took := now.Sub(t.last)
-		t.spent, t.longest = t.spent+took, max(t.longest, took)
-	}
-	t.last = now
-	return t.spent-t.longest > publishTime
+	b.left -= work
+	return true
 }
 
-// postponeLocked makes the live subscriptions of a job read its changes from history, and
-// appends them to wake.
-func (j *job) postponeLocked(wake []*Subscription) []*Subscription {
-	for _, gj := range j.groups {
-		for g := gj.group; g.live > 0; {
-			s, first := g.subs[0], j.changes[0].Seq
-			if s.at.event != nil {
-				first = s.at.event.Seq
-			}
-			g.leave(s)
-			s.state, s.pos = lagging, max(first-1, s.from)
-			wake = append(wake, s)
+func (b *workBudget) exhausted() bool { return b.left < eventWork }
+
+// assignBudgets gives the jobs of each owner one budget.
+func assignBudgets(jobs []*job) {
+	budgets := make(map[ident.UserID]*workBudget)
+	for _, j := range jobs {
+		owner := j.changes[0].User
+		if j.budget = budgets[owner]; j.budget == nil {
+			j.budget = &workBudget{left: ownerWork}
+			budgets[owner] = j.budget
 		}
+		for _, c := range j.changes {
+			j.budget.left += changeCredit + byteCredit*(payloadSize(c.Old)+payloadSize(c.New))
+		}
+	}
+}
+
+func payloadSize(r *row.Record) int {
+	if r == nil {
+		return 0
+	}
+	return len(r.Payload)
+}
+
+func isExpensive(q *predicate.Query) bool { return q.Sharing.Cost.Expensive != "" }
+
+// evaluationWork returns the work of a cheap query for the change that im has loaded.
+func evaluationWork(q *predicate.Query, im *images) int {
+	work := eventWork
+	if im.old != nil {
+		work += q.Sharing.Cost.Work(im.before)
+	}
+	if im.new != nil {
+		work += q.Sharing.Cost.Work(im.after)
+	}
+	return work
+}
+
+func (j *job) postponeAll() {
+	for _, g := range j.groups {
+		g.postponed = true
+	}
+}
+
+// postponeLocked makes the live subscriptions of g read the changes from first on from history, and
+// appends them to wake.
+func (g *group) postponeLocked(first clock.Seq, wake []*Subscription) []*Subscription {
+	for g.live > 0 {
+		s, from := g.subs[0], first
+		if s.at.event != nil {
+			from = s.at.event.Seq
+		}
+		s.fallBehindLocked(from)
+		wake = append(wake, s)
 	}
 	return wake
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -46,7 +47,17 @@ type reading struct {
 	applied clock.Seq // what the view holds of the shard
 	expired clock.Seq // rows with a lower seq have expired
 
+	work     workspace
 	rowsRead int64 // rows and changes
+}
+
+func (r *reading) images() images {
+	return images{source: r.sub.hub.opts.Source, work: &r.work, owner: r.user}
+}
+
+func (r *reading) close() {
+	r.work.close()
+	r.view.Release()
 }
 
 // read lets a subscription that is not live do a piece of its work, with no
@@ -56,6 +67,11 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 		return nil
 	}
 	defer s.hub.reads.Done()
+	slot, err := s.hub.reading.Acquire(ctx, s.claim())
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
 	return s.failed(ctx, s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
 		err := s.readState(ctx, now, most, usage)
 		for _, m := range s.out {
@@ -68,6 +84,10 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 		}
 		return err
 	}))
+}
+
+func (s *Subscription) claim() fair.Claim {
+	return fair.Claim{User: s.owner, Role: ident.RoleUser}
 }
 
 // compute runs work in the subscriber's share of the processors, and at the subscriber's cost.
@@ -101,6 +121,9 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 		s.finish(SchemaChanged, nil)
 	case errors.As(err, &gone):
 		s.finish(gone.Reason, nil)
+	case s.part && fault.Is(err, fault.RateLimitExceeded):
+		// This code lets the query over all groups omit a stranger's group, and go on.
+		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
 	default:
 		s.finish(Failed, fault.From(err))
 	}
@@ -111,11 +134,11 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 }
 
 func (s *Subscription) readState(ctx context.Context, now state, most int, u *cost.Usage) error {
-	r, err := s.open()
+	r, err := s.open(ctx)
 	if err != nil {
 		return err
 	}
-	defer r.view.Release()
+	defer r.close()
 	defer func() { u.RowsRead += r.rowsRead }()
 	switch now {
 	case resuming:
@@ -129,15 +152,16 @@ func (s *Subscription) readState(ctx context.Context, now state, most int, u *co
 	return r.replay(ctx, most)
 }
 
-func (s *Subscription) open() (*reading, error) {
+// open begins a reading, which the caller must close.
+func (s *Subscription) open(ctx context.Context) (*reading, error) {
 	source, t := s.hub.opts.Source, s.group.query.Table
 	part, ok := source.Partition(t, s.shard.id)
 	if !ok {
 		return nil, errGone
 	}
 	g := s.group
-	r := &reading{sub: s, query: g.query, user: g.key.feed.user,
-		rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
+	r := &reading{sub: s, user: g.key.feed.user, rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
+	r.query = r.work.open(ctx, s, g.query)
 	r.view, r.applied = source.View(s.shard.id)
 	r.expired = clock.ExpiredBelow(s.hub.opts.Now(), t.TTL)
 	s.shard.mu.Lock()

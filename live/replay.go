@@ -69,7 +69,7 @@ func (r *reading) progress(pos clock.Seq) *progress {
 // follow gives the changes after p.pos to p.composer.
 func (r *reading) follow(ctx context.Context, p *progress, most int) (err error) {
 	opts := &r.sub.hub.opts
-	im := images{source: opts.Source, owner: r.user}
+	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, p.pos)
 	defer func() {
 		if closed := changes.Close(); err == nil {
@@ -186,7 +186,7 @@ func (s *Subscription) advance(pos clock.Seq, whole bool) {
 	if whole && pos >= s.shard.published {
 		s.from = pos
 		if s.sight != nil {
-			s.sight.pages = nil
+			s.sight.pages, s.sight.pageBytes = nil, 0
 		}
 		s.group.enter(s)
 	}
@@ -289,7 +289,7 @@ func splitChange(it store.Iterator) (seq clock.Seq, last bool, err error) {
 // query.
 func (r *reading) moreToTell(ctx context.Context, seq clock.Seq) (more bool, err error) {
 	p := r.progress(seq)
-	im := images{source: r.sub.hub.opts.Source, owner: r.user}
+	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, seq)
 	defer func() {
 		if closed := changes.Close(); err == nil {
@@ -297,7 +297,7 @@ func (r *reading) moreToTell(ctx context.Context, seq clock.Seq) (more bool, err
 		}
 	}()
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
 		if err := p.take(changes, &im); err != nil {

@@ -123,13 +123,22 @@ func (r *running) add(row []value.Value) error {
 	e := r.before[string(r.id)]
 	if e == nil || !equal(e.row, row) {
 		e = &entry{id: string(r.id), row: slices.Clone(row)}
-		e.key = keyValues(r.query.Columns, e.row)
-		if err := r.memory.Grow(e.size()); err != nil {
+		if err := e.adopt(r.query, r.memory); err != nil {
 			return err
 		}
 	}
 	r.now[e.id] = e
 	r.entries = append(r.entries, e)
+	return nil
+}
+
+// adopt charges for a new entry with values from the query engine, copies them, and sets its key.
+func (e *entry) adopt(q *predicate.Query, account *memory.Account) error {
+	if err := account.Grow(e.size()); err != nil {
+		return err
+	}
+	detachAll(e.row)
+	e.key = keyValues(q.Columns, e.row)
 	return nil
 }
 

@@ -20,17 +20,18 @@ func (im *images) respellsKey(q *predicate.Query) bool {
 func splitUpdate(q *predicate.Query, im *images, update *Event) (
 	removal, insert *Event, err error,
 ) {
-	old, err := project(q, im.before)
+	old, err := project(q, im.old, im.before)
 	if err != nil {
 		return nil, nil, err
 	}
-	now, err := project(q, im.after)
+	now, err := project(q, im.new, im.after)
 	if err != nil {
 		return nil, nil, err
 	}
 	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, row: im.seq, old: update.old,
 		Columns: q.Columns}
 	removal.setOld(q, im.before, old, nil)
+	removal.detach(im)
 	removal.measure()
 	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, row: im.seq, old: update.old,
 		Columns: q.Columns}

@@ -49,7 +49,7 @@ type entry struct {
 	row  []value.Value // projected
 	key  []value.Value // of differ.key
 	seq  clock.Seq     // of the stored row; 0 when it is not one
-	text value.Value   // that its last change appended to; NULL for none
+	text value.Value   // of row, that its last change appended to; NULL for none
 
 	// Used only in incremental results.
 	routeKeys []value.Value // the encoded key for each route
@@ -93,7 +93,7 @@ type keptResult struct {
 
 	family *family // nil unless the query has bounds; set once
 
-	memory memory.Account // see memory.go; closed when the last subscription ends
+	memory memory.Account // see memory_result.go; closed when the last subscription ends
 
 	// turn is held by who brings the result up to date, and guards these.
 	turn   chan struct{}
@@ -168,15 +168,16 @@ type answer struct {
 func (r *keptResult) next(
 	ctx context.Context, s *Subscription, told *version, size, most int,
 ) (answer, error) {
-	select {
-	case r.turn <- struct{}{}:
-	case <-ctx.Done():
-		return answer{}, ctx.Err()
-	}
-	defer func() { <-r.turn }()
 	// A member's first version must not have rows that were deleted before they joined.
 	first := told == nil && s.sharesGroupResult()
-	if most = r.bound(most); most > r.most || first || !r.rests() {
+	most = r.bound(most)
+	slot, err := r.takeTurn(ctx, s, func() bool { return most > r.most || first || !r.rests() })
+	if err != nil {
+		return answer{}, err
+	}
+	defer func() { <-r.turn }()
+	defer slot.Release()
+	if slot.Held() {
 		r.memory.Transfer(s.payer)
 		r.rerun = cmp.Or(s.kept.ownRerun, r.query.Rerun)
 		err := r.refresh(ctx, s, max(most, r.most), first)
@@ -196,9 +197,38 @@ func (r *keptResult) next(
 	a.pos = r.pos
 	toldAt := s.kept.pos
 	r.shard.mu.Unlock()
-	var err error
 	a.events, err = r.changes(ctx, told, toldAt, size)
 	return a, err
+}
+
+// takeTurn takes r.turn and, if the result is outdated then, one of the subscriber's slots for
+// computing it. It does not hold the turn while it waits for the slot, or else one member's slow
+// queries would delay a result for everybody who shares it.
+func (r *keptResult) takeTurn(ctx context.Context, s *Subscription, outdated func() bool) (
+	slot fair.Slot, err error,
+) {
+	for {
+		select {
+		case r.turn <- struct{}{}:
+		case <-ctx.Done():
+			slot.Release()
+			return slot, ctx.Err()
+		}
+		if !outdated() {
+			slot.Release()
+			return slot, nil
+		}
+		if !slot.Held() {
+			slot, _ = r.hub.computing.TryAcquire(s.claim())
+		}
+		if slot.Held() {
+			return slot, nil
+		}
+		<-r.turn
+		if slot, err = r.hub.computing.Acquire(ctx, s.claim()); err != nil {
+			return slot, err
+		}
+	}
 }
 
 // rests reports whether the present version is to be told as it is: nothing
@@ -212,31 +242,30 @@ func (r *keptResult) rests() bool {
 // refresh makes the version of the present view, with up to most entries. The subscriber s is
 // charged for the time. Unless first is set, another view that has all published changes will do.
 func (r *keptResult) refresh(ctx context.Context, s *Subscription, most int, first bool) error {
-	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: s.owner, Role: ident.RoleUser})
-	if err != nil {
-		return err
-	}
-	defer slot.Release()
 	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
-		return r.update(ctx, most, first, usage)
+		return r.update(ctx, s, most, first, usage)
 	})
 }
 
 // update does the work of refresh.
-func (r *keptResult) update(ctx context.Context, most int, first bool, usage *cost.Usage) error {
+func (r *keptResult) update(
+	ctx context.Context, s *Subscription, most int, first bool, usage *cost.Usage,
+) error {
 	if k, ok := r.keeper.(*incremental); ok {
-		k.plan = r.rerun.Incremental
 		k.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
 	}
 	members := r.takeMemberChanges()
 	r.shard.mu.Lock()
 	needed, endsRest := r.touched, r.resting && r.touched > r.pos
 	r.shard.mu.Unlock()
-	g, err := r.open()
+	g, err := r.openFor(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer g.view.Release()
+	defer g.close()
+	if k, ok := r.keeper.(*incremental); ok {
+		k.plan = g.work.plan(r.rerun.Incremental)
+	}
 	g.rerun = r.rerun
 	g.members = members
 	if !first {
@@ -382,6 +411,7 @@ type glance struct {
 	applied clock.Seq       // what the view holds of the shard
 	expired clock.Seq       // rows of query.Table with a lower seq have expired
 	memory  *memory.Account // of the result
+	work    workspace       // zero unless openFor has made the glance
 
 	rowsRead int64 // apart from those that the query engine reads
 
@@ -395,6 +425,25 @@ type glance struct {
 	// The last argument and result of locate.
 	located   *dirtyKeys
 	locations []liveshare.Location
+}
+
+// openFor returns a glance that may decode rows and evaluate the query, at the cost of s. The
+// caller must close it.
+func (r *keptResult) openFor(ctx context.Context, s *Subscription) (*glance, error) {
+	g, err := r.open()
+	if err == nil {
+		g.query = g.work.open(ctx, s, r.query)
+	}
+	return g, err
+}
+
+func (g *glance) images() images {
+	return images{source: g.hub.opts.Source, work: &g.work, owner: g.user}
+}
+
+func (g *glance) close() {
+	g.work.close()
+	g.view.Release()
 }
 
 func (r *keptResult) open() (*glance, error) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -50,7 +49,7 @@ func (k *kept) canRebuild() bool {
 
 // versionAt returns the result as of a cursor, or nil if it can't be rebuilt.
 func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
-	slot, err := s.hub.computing.Acquire(ctx, fair.Claim{User: s.owner, Role: ident.RoleUser})
+	slot, err := s.hub.computing.Acquire(ctx, s.claim())
 	if err != nil {
 		return nil, err
 	}
@@ -67,11 +66,11 @@ func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq)
 
 // rebuild does the work of versionAt.
 func (k *kept) rebuild(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
-	g, err := k.result.open()
+	g, err := k.result.openFor(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	defer g.view.Release()
+	defer g.close()
 	g.memory = new(memory.Account)
 	g.memory.OpenLive(s.hub.opts.Memory, s.payer)
 	defer g.memory.Close()
@@ -155,7 +154,7 @@ func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
 	changes := rows.Changes(ctx, g.view, g.user, cursor)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	past = make(map[string]*row.Record)
-	im := images{source: g.hub.opts.Source, owner: g.user}
+	im := g.images()
 	for n, bytes := 1, 0; changes.Next(); n++ {
 		if n > g.hub.opts.ScanRows || bytes > g.hub.opts.ResultBytes || fair.Yield(ctx) != nil {
 			return nil, errNotRebuilt

@@ -151,15 +151,3 @@ func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	}
 	return nil
 }
-
-// liveGroups returns the groups that look at every change and have somebody to
-// tell.
-func (f *feed) liveGroups() []*group {
-	var out []*group
-	for _, g := range f.scanned {
-		if g.live > 0 {
-			out = append(out, g)
-		}
-	}
-	return out
-}

@@ -13,6 +13,8 @@ type sight struct {
 	// rows below it that were told since.
 	low   string
 	later map[string]struct{}
+	// laterBytes is the memory of later, and pageBytes that of pages.
+	laterBytes, pageBytes int
 
 	// Versions of a stream's rows that were written after had and before aged had
 	// expired when the subscriber began. Of those up to had, it may lack the ones before
@@ -36,9 +38,13 @@ type pageRead struct {
 	at    clock.Seq
 }
 
-// maxLater bounds the rows that are remembered beside the last ones. Beyond it the
-// subscriber begins again.
-const maxLater = 10_000
+const (
+	// maxLaterBytes bounds the keys that are remembered beside the last rows: about 15,000 short
+	// ones. Beyond it the subscriber begins again.
+	maxLaterBytes = 1 << 20
+	// keyOverhead is the memory of a key in a map or a list, apart from its bytes.
+	keyOverhead = 56
+)
 
 // newSight returns what a subscription begins with.
 func newSight(s *Subscription, q *predicate.Query) *sight {
@@ -58,7 +64,19 @@ func (v *sight) has(g *goneRow) bool {
 }
 
 // lost reports whether it is not known any more what the subscriber has.
-func (v *sight) lost() bool { return v != nil && (v.unsure || len(v.later) > maxLater) }
+func (v *sight) lost() bool { return v != nil && (v.unsure || v.laterBytes > maxLaterBytes) }
+
+// size returns the memory that v keeps.
+func (v *sight) size() int {
+	if v == nil {
+		return 0
+	}
+	return len(v.low) + v.laterBytes + v.pageBytes + v.held.memorySize()
+}
+
+func (v *sight) addPage(p pageRead) {
+	v.pages, v.pageBytes = append(v.pages, p), v.pageBytes+keyOverhead+len(p.below)
+}
 
 // showed reports whether the snapshot was read before a row of it went at seq.
 func (v *sight) showed(pk []byte, seq clock.Seq) bool {
@@ -93,15 +111,17 @@ func (v *sight) see(e *Event) *Event {
 	}
 	_, told := v.later[e.id]
 	switch {
-	case e.Type == Insert:
+	case e.Type == Insert && !told:
 		if v.later == nil {
 			v.later = make(map[string]struct{})
 		}
 		v.later[e.id] = struct{}{}
+		v.laterBytes += keyOverhead + len(e.id)
 	case !told:
 		return nil
 	case e.Type == Delete:
 		delete(v.later, e.id)
+		v.laterBytes -= keyOverhead + len(e.id)
 	}
 	return e
 }

@@ -75,7 +75,7 @@ func (r *reading) seek(ctx context.Context) error {
 		span.Hi = below
 	}
 	end, err := r.walk(ctx, span, left,
-		func(pk []byte, _ []value.Value) (bool, error) {
+		func(pk []byte, _ *row.Record, _ []value.Value) (bool, error) {
 			left--
 			below = bytes.Clone(pk)
 			return left > 0, nil
@@ -110,8 +110,11 @@ func (r *reading) page(ctx context.Context) error {
 		span.Lo = snap.next
 	}
 	next, err := r.walk(ctx, span, r.sub.opts.BatchSize-len(p.rows),
-		func(_ []byte, vals []value.Value) (bool, error) {
-			projected, err := project(r.query, vals)
+		func(_ []byte, rec *row.Record, vals []value.Value) (bool, error) {
+			projected, err := project(r.query, rec, vals)
+			if err == nil {
+				err = r.work.memory.Grow(int64(rowSize(projected)))
+			}
 			if err != nil {
 				return false, err
 			}
@@ -123,12 +126,13 @@ func (r *reading) page(ctx context.Context) error {
 		return err
 	}
 	if r.query.Table.TTL > 0 {
-		r.sub.sight.pages = append(r.sub.sight.pages, pageRead{next, r.applied})
+		r.sub.sight.addPage(pageRead{next, r.applied})
 		r.began(snap.seq)
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
 	p.next, p.scans, p.choice = next, snap.scans, snap.choice
-	if next != nil && !full {
+	// A page that the subscriber has no memory to keep is delivered as it is.
+	if next != nil && !full && r.sub.hasRoom(p.bytes) {
 		*snap = p
 		return nil
 	}
@@ -158,12 +162,15 @@ func (r *reading) finish(p snapshot, last bool) {
 	s.become(waiting, 0)
 }
 
+// rowVisitor receives a row with its decoded values, and reports whether it wants more.
+type rowVisitor func(pk []byte, rec *row.Record, vals []value.Value) (bool, error)
+
 // walk gives visit the matching rows of a span as they were at the snapshot's
 // seq, until visit wants no more, ScanRows are read or the span ends. It
 // returns the bound at which a walk in the same direction goes on, nil at the
 // span's end. wanted is the number of rows that visit is looking for.
 func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
-	visit func(pk []byte, vals []value.Value) (bool, error)) (next []byte, err error) {
+	visit rowVisitor) (next []byte, err error) {
 	rows, rest, err := r.openSpan(ctx, span, wanted)
 	if err != nil {
 		return nil, err
@@ -173,20 +180,19 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 			err = closed
 		}
 	}()
-	var decoded []value.Value
+	im := r.images()
+	var rec row.Record
 	for n := 1; rows.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
 		r.rowsRead++
 		r.sub.snap.choice.budget--
-		goOn := true
-		rec, found, err := r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
+		goOn, found := true, false
+		rec, found, err = r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
 		if err == nil && found && rec.Seq >= r.expired {
-			decoded, err = decodeRow(decoded, r.sub.hub.opts.Source, r.query.Table, r.user, rec)
-			if err == nil {
-				goOn, err = r.visitMatch(rows.PK(), asRead(r.query.Table, decoded), visit)
-			}
+			im.set(rec.Seq, nil, &rec)
+			goOn, err = r.visitMatch(rows.PK(), &im, visit)
 		}
 		switch {
 		case err != nil:
@@ -210,13 +216,16 @@ func boundAfter(pk []byte, reverse bool) []byte {
 	return append(bytes.Clone(pk), 0)
 }
 
-func (r *reading) visitMatch(pk []byte, vals []value.Value,
-	visit func(pk []byte, vals []value.Value) (bool, error)) (bool, error) {
-	match, err := r.query.Match(vals)
+// visitMatch calls visit if the new row of im matches.
+func (r *reading) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
+	if err := im.load(r.query.Table); err != nil {
+		return false, err
+	}
+	match, err := r.query.Match(im.after)
 	if err != nil || !match {
 		return true, err
 	}
-	return visit(pk, vals)
+	return visit(pk, im.new, im.after)
 }
 
 // asOf returns the version of a row that was current at seq, and whether there

@@ -74,7 +74,8 @@ type Subscription struct {
 	opts    SubscribeOptions
 	budget  *Budget // of its socket
 	payer   memory.Payer
-	memory  *memory.Account // of a large query; nil for a small one
+	memory  memory.Account // see memory_subscription.go
+	charge  *queryCharge   // likewise
 	wakeup  func()
 	ask     func() // see Spec
 	created time.Time
@@ -236,6 +237,10 @@ func (s *Subscription) Poll(ctx context.Context, most int) (msgs []Message, more
 		return nil, false, fault.From(err)
 	}
 	msgs, more = s.take(most)
+	if err := s.chargeState(); err != nil {
+		s.finish(Failed, err)
+		more = true
+	}
 	return msgs, more, nil
 }
 
@@ -455,6 +460,10 @@ func (s *Subscription) checkLocked(added int, newest clock.Seq) bool {
 	}
 	first := s.at.event.Seq
 	stalled := newest-first > stallSpan && s.opts.Policy != Disconnect
+	if events == 1 && bytes > most && s.hub.total.Over() {
+		s.fallBehindLocked(first) // the subscriber is not slow, but there is no room for the event
+		return false
+	}
 	if events == 1 || within && !stalled && events <= opts.QueueEvents && bytes <= most {
 		return true
 	}
@@ -463,9 +472,14 @@ func (s *Subscription) checkLocked(added int, newest clock.Seq) bool {
 			"the subscriber is reading too slowly; resume from the cursor"))
 		return false
 	}
+	s.fallBehindLocked(first)
+	return false
+}
+
+// fallBehindLocked makes a live subscription read history from the seq first on.
+func (s *Subscription) fallBehindLocked(first clock.Seq) {
 	s.group.leave(s)
 	s.state, s.pos = lagging, max(first-1, s.from)
-	return false
 }
 
 // failLocked ends a subscription whose events can't be composed.

@@ -82,7 +82,7 @@ func (t *tally) rank(c predicate.Cell, v value.Value) bool {
 	case order == 0:
 		t.alike++
 	case order < 0:
-		t.most, t.alike = v, 1
+		t.most, t.alike = detached(v), 1
 	}
 	return order <= 0
 }

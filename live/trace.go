@@ -107,12 +107,12 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 		return nil, fault.New(fault.ShuttingDown, "the server is shutting down")
 	}
 	defer h.reads.Done()
-	r, err := s.open()
+	r, err := s.open(ctx)
 	if err != nil {
 		return nil, fault.New(fault.NotFound, "the table of live query %q no longer exists", id)
 	}
-	defer r.view.Release()
-	t := &tracer{reading: r, pk: pk, im: images{source: h.opts.Source, owner: r.user}}
+	defer r.close()
+	t := &tracer{reading: r, pk: pk, im: r.images()}
 	steps, err := t.trace(ctx, most)
 	if errors.Is(err, errSchema) {
 		err = fault.New(fault.Unsupported,
@@ -181,6 +181,9 @@ func (r *reading) versions(ctx context.Context, pk []byte, most int) (
 		return nil, err
 	}
 	for rec := now; ; {
+		if err := r.work.memory.Grow(int64(len(rec.Payload))); err != nil {
+			return nil, err
+		}
 		out = append(out, rec)
 		if len(out) == most || rec.Seq <= floor {
 			break

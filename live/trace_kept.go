@@ -2,23 +2,32 @@ package live
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // telling is what one event of a kept result was.
 type telling struct {
-	id     string // of the entry
+	id     uint64 // the hash of the entry's id, which may be as large as its row
 	change ChangeType
 	reason MatchReason
 }
 
 // maxTellings is the number of tellings that are known of one evaluation.
 const maxTellings = 100
+
+// maxLoggedTellings is the same for all evaluations in a log together.
+const maxLoggedTellings = 2 * maxTellings
+
+var idSeed = maphash.MakeSeed()
+
+func hashID(id string) uint64 { return maphash.String(idSeed, id) }
 
 // evaluation is one step of a subscription from a version of its result to the
 // present one.
@@ -32,16 +41,21 @@ type evaluation struct {
 
 // evaluationLog keeps the latest evaluations, in the order of pos.
 type evaluationLog struct {
-	kept []evaluation
-	cut  bool // there were others before
+	kept     []evaluation
+	cut      bool // there were others before
+	tellings int  // in kept
 }
 
-func (l *evaluationLog) add(a answer) {
+// add logs an evaluation. It drops the oldest ones to stay within the limits.
+func (l *evaluationLog) add(a answer, q *predicate.Query) {
 	e := evaluation{pos: a.pos, made: a.made, events: len(a.events)}
-	for _, m := range a.events[:min(len(a.events), maxTellings)] {
-		e.told = append(e.told, telling{m.id, m.Type, m.Reason})
+	if q.Rerun == nil { // a trace can't find the entries of a re-evaluated query
+		for _, m := range a.events[:min(len(a.events), maxTellings)] {
+			e.told = append(e.told, telling{hashID(m.id), m.Type, m.Reason})
+		}
 	}
-	if len(l.kept) == deliveries {
+	for l.tellings += len(e.told); len(l.kept) == deliveries || l.tellings > maxLoggedTellings; {
+		l.tellings -= len(l.kept[0].told)
 		l.kept, l.cut = slices.Delete(l.kept, 0, 1), true
 	}
 	l.kept = append(l.kept, e)
@@ -69,7 +83,9 @@ func (l *evaluationLog) of(seq clock.Seq) *evaluation {
 // outcome returns what was told of the entries with these ids.
 func (e *evaluation) outcome(ids []string) (Outcome, telling) {
 	told := telling{}
-	i := slices.IndexFunc(e.told, func(t telling) bool { return slices.Contains(ids, t.id) })
+	i := slices.IndexFunc(e.told, func(t telling) bool {
+		return slices.ContainsFunc(ids, func(id string) bool { return hashID(id) == t.id })
+	})
 	switch {
 	case i >= 0:
 		told = e.told[i]
@@ -88,7 +104,7 @@ func (k *kept) note(s *Subscription, a answer) {
 	defer s.shard.mu.Unlock()
 	k.seen, k.made = a.version, a.made
 	if s.state == following && a.pos > k.pos {
-		k.log.add(a)
+		k.log.add(a, k.result.query)
 	}
 }
 

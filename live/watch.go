@@ -165,6 +165,10 @@ func (h *Hub) Cost(q *predicate.Query) string {
 	case predicate.Reevaluated:
 		return h.rerunCost(q)
 	}
+	if reason := q.Sharing.Cost.Expensive; reason != "" {
+		return "reading the change from history, and filtering and projecting the row, for each " +
+			"subscriber, because " + reason
+	}
 	return "filtering and projecting the row, once for all subscribers to the same query"
 }
 

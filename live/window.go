@@ -99,7 +99,11 @@ func (g *glance) changed(ctx context.Context, since clock.Seq, most int) (
 		if n > most {
 			return nil, nil
 		}
-		pks[string(changes.Entry().PK)] = true
+		pk := changes.Entry().PK
+		if err := g.work.memory.Grow(int64(keyOverhead + len(pk))); err != nil {
+			return nil, err
+		}
+		pks[string(pk)] = true
 	}
 	return pks, nil
 }
@@ -169,14 +173,18 @@ func sortKey(w *predicate.Window, pk []byte, vals []value.Value) (string, error)
 func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals []value.Value) (
 	*entry, error,
 ) {
-	projected, err := project(q, vals)
+	projected, err := project(q, &rec, vals)
 	if err != nil {
 		return nil, err
 	}
-	e := &entry{id: string(pk), sort: sort, row: projected, seq: rec.Seq,
-		text: runText(q.Table, rec, vals)}
+	e := &entry{id: string(pk), sort: sort, row: projected, seq: rec.Seq}
+	if text := runText(q.Table, rec, vals); !text.IsNull() {
+		if i := slices.Index(projected, text); i >= 0 {
+			e.text = projected[i]
+		}
+	}
 	for _, k := range q.Table.PrimaryKey {
-		e.key = append(e.key, vals[k])
+		e.key = append(e.key, detached(vals[k]))
 	}
 	return e, nil
 }

@@ -300,6 +300,8 @@ type follow struct {
 	topic string
 	seq   bool // project _seq too
 	blind bool // do not project body
+	// expensive keeps the query off the commit path.
+	expensive bool
 }
 
 func (f follow) text() string { return fmt.Sprintf("SELECT notes %+v", f) }
@@ -338,6 +340,9 @@ func (f follow) query() *predicate.Query {
 			return false, fault.New(fault.ValueOutOfRange, "poisoned row")
 		}
 		return f.topic == "" || r[1].Str() == f.topic, nil
+	}
+	if f.expensive {
+		q.Sharing.Cost.Expensive = "the test says so"
 	}
 	q.Project = func(dst, r []value.Value) ([]value.Value, error) {
 		for _, i := range at {

@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// randomQuery returns a query whose result is kept, and whether it has an order.
+// randomQuery returns a live query, and whether it has an order.
 func randomQuery(r *rand.Rand) (sql string, ordered bool) {
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	where := pick("", "", " WHERE n > 2", " WHERE conv = 1", " WHERE topic = 'a' OR n IS NULL",
@@ -28,7 +28,9 @@ func randomQuery(r *rand.Rand) (sql string, ordered bool) {
 		}
 		return "SELECT " + list + " FROM chat.notes" + where + order + limit, true
 	}
-	switch r.IntN(18) {
+	switch r.IntN(21) {
+	case 18, 19, 20: // plain rows, on the commit path or off it
+		return "SELECT conv, id, " + pick("topic", "CONCAT(topic, n) AS loud", "d + 1 AS more") + " FROM chat.notes" + where, false
 	case 13, 14, 15, 16, 17:
 		order := pick("", " ORDER BY topic, conv, id", " ORDER BY tags DESC, conv, id LIMIT 4", " ORDER BY conv, id LIMIT 3 OFFSET 2")
 		return "SELECT conv, id, topic, " + pick("", "_seq, ") + "(SELECT COUNT(*) FROM chat.tags t WHERE t.id = a.id) AS tags, " +

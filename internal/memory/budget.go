@@ -120,10 +120,10 @@ func (b *Budget) Stats() Stats {
 // addLocked changes a payer's reservations by n bytes, without checking the limits.
 func (b *Budget) addLocked(p Payer, n int64, live bool) {
 	b.total = b.total.plus(n, live, p.untrusted)
-	if own := b.payers[p.whole()].plus(n, live, p.untrusted); own == (usage{}) {
-		delete(b.payers, p.whole())
+	if own := b.payers[p.Whole()].plus(n, live, p.untrusted); own == (usage{}) {
+		delete(b.payers, p.Whole())
 	} else {
-		b.payers[p.whole()] = own
+		b.payers[p.Whole()] = own
 	}
 }
 
@@ -141,7 +141,7 @@ const (
 // exceededLocked returns the limit that stops a from reserving n more bytes.
 func (b *Budget) exceededLocked(a *Account, n int64) limitKind {
 	l := b.limits
-	own := b.payers[a.payer.whole()].plus(n, a.live, a.payer.untrusted)
+	own := b.payers[a.payer.Whole()].plus(n, a.live, a.payer.untrusted)
 	total := b.total.plus(n, a.live, a.payer.untrusted)
 	if a.payer.class == ordinaryUser {
 		var excess int64 // is about to be released, and must not fail the user's other work

@@ -21,7 +21,7 @@ func (a *Account) Payer() Payer {
 	}
 	a.budget.mu.Lock()
 	defer a.budget.mu.Unlock()
-	return a.payer.whole()
+	return a.payer.Whole()
 }
 
 // TryGrow is Grow for a cache: it reclaims nothing, and a failure does not count as a refusal.
@@ -41,7 +41,7 @@ func (a *Account) TryGrow(n int64) (ok, ownLimit bool) {
 func (a *Account) reclaim(exceeded limitKind) bool {
 	b := a.budget
 	b.mu.Lock()
-	r, payer := b.reclaimer, a.payer.whole()
+	r, payer := b.reclaimer, a.payer.Whole()
 	b.mu.Unlock()
 	return r != nil && (exceeded == userLimit || exceeded == totalLimit) &&
 		r(payer, exceeded == userLimit)

@@ -17,8 +17,8 @@ func (p Payer) Untrusted() Payer {
 	return p
 }
 
-// whole returns the payer whose share p is a part of.
-func (p Payer) whole() Payer {
+// Whole returns the payer whose share p is a part of.
+func (p Payer) Whole() Payer {
 	p.untrusted = false
 	return p
 }

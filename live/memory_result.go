@@ -1,10 +1,6 @@
 package live
 
-import (
-	"slices"
-
-	"github.com/kalamdb/kalamdb-go/internal/memory"
-)
+import "slices"
 
 // A materialized result has one account. While the result is computed, the keeper charges each
 // new entry, so that a refusal comes before the memory is taken. Afterwards the account is set to
@@ -71,22 +67,4 @@ func (r *keptResult) olderVersions() (older []*version) {
 		}
 	}
 	return older
-}
-
-// A compiled query takes about compiledBytes per byte of its text. Texts up to smallQuery bytes
-// are not charged; the limits on the number of subscriptions bound them.
-const (
-	compiledBytes = 16
-	smallQuery    = 1 << 10
-)
-
-// chargeQuery charges a subscription for its compiled query. It returns nil for a small one.
-func (h *Hub) chargeQuery(spec *Spec) (*memory.Account, error) {
-	length := max(len(spec.SQL), len(spec.Query.Text))
-	if length <= smallQuery {
-		return nil, nil
-	}
-	account := new(memory.Account)
-	account.OpenLive(h.opts.Memory, spec.Payer)
-	return account, account.Grow(compiledBytes * int64(length))
 }

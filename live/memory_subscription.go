@@ -1,0 +1,118 @@
+package live
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+)
+
+// A subscription is charged for its compiled query, and for the state that it keeps between two
+// polls. Small amounts of both are free, because the limits on the number of subscriptions bound
+// them, and most subscribers share their queries. The parts of a query over all groups count
+// against no such limit. They get nothing for free, but share the charge for one compiled query.
+
+const (
+	freeQueryBytes = 16 << 10
+	freeStateBytes = 2 << 10
+	// partBytes is the memory of an idle part, with its group and feed.
+	partBytes = 2 << 10
+)
+
+// queryKey identifies a compiled query that one user's subscriptions hold.
+type queryKey struct {
+	owner    ident.UserID
+	compiled *liveshare.Size
+}
+
+// queryCharge is the charge for a compiled query.
+type queryCharge struct {
+	key     queryKey
+	holders int // guarded by Hub.mu
+	memory  memory.Account
+}
+
+// openAccounts charges a new subscription. If it succeeds, the caller must call closeAccounts.
+func (s *Subscription) openAccounts(q *predicate.Query) error {
+	s.memory.OpenLive(s.hub.opts.Memory, s.payer)
+	err := s.chargeState()
+	if size := q.Sharing.Cost.Compiled; err == nil && size != nil {
+		err = s.chargeQuery(size)
+	}
+	if err != nil {
+		s.closeAccounts()
+	}
+	return err
+}
+
+func (s *Subscription) chargeQuery(size *liveshare.Size) error {
+	h, key, bytes := s.hub, queryKey{s.owner, size}, size.Bytes
+	if !s.part {
+		if bytes -= freeQueryBytes; bytes <= 0 && !s.groups {
+			return nil
+		}
+	}
+	if s.holdCharge(key, nil) {
+		return nil
+	}
+	fresh := &queryCharge{key: key}
+	fresh.memory.OpenLive(h.opts.Memory, s.payer)
+	if err := fresh.memory.Grow(int64(max(bytes, 0))); err != nil {
+		return err
+	}
+	if s.holdCharge(key, fresh); s.charge != fresh { // another subscription was faster
+		fresh.memory.Close()
+	}
+	return nil
+}
+
+// holdCharge makes s a holder of the existing charge for key, or else of fresh. It reports false if
+// there is neither.
+func (s *Subscription) holdCharge(key queryKey, fresh *queryCharge) bool {
+	h := s.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s.charge = h.mu.queries[key]; s.charge == nil {
+		if fresh == nil {
+			return false
+		}
+		s.charge, h.mu.queries[key] = fresh, fresh
+	}
+	s.charge.holders++
+	return true
+}
+
+// chargeState charges for what s keeps until its next poll. Only the poller may call it.
+func (s *Subscription) chargeState() error {
+	bytes := s.sight.size() + s.held.memorySize()
+	if s.snap != nil {
+		bytes += s.snap.bytes + len(s.snap.next) + len(s.snap.below)
+	}
+	if s.part {
+		bytes += partBytes
+	} else {
+		bytes = max(bytes-freeStateBytes, 0)
+	}
+	return s.memory.Resize(int64(bytes))
+}
+
+// hasRoom reports whether s could keep a page of so many bytes until its next poll.
+func (s *Subscription) hasRoom(bytes int) bool {
+	return bytes <= freeStateBytes || s.memory.Resize(int64(bytes+partBytes)) == nil
+}
+
+// closeAccounts releases all charges. It may be called more than once.
+func (s *Subscription) closeAccounts() {
+	s.memory.Close()
+	h := s.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := s.charge
+	if s.charge = nil; c == nil {
+		return
+	}
+	if c.holders--; c.holders == 0 {
+		delete(h.mu.queries, c.key)
+		c.memory.Close()
+	}
+}

@@ -1,0 +1,84 @@
+package live
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+type rowFilter = func(row []value.Value) (bool, error)
+
+// workspace charges a subscriber for the temporary memory of one read of the store: the rows that
+// it decodes, and the values that an expensive query computes. A nil or zero workspace charges
+// nothing.
+type workspace struct {
+	memory   memory.Account
+	rowsPeak int64
+	bound    *liveshare.Expressions // nil for a cheap query
+}
+
+// open starts a workspace, and returns the query to evaluate in it. The caller must call close.
+func (w *workspace) open(
+	ctx context.Context, s *Subscription, q *predicate.Query,
+) *predicate.Query {
+	w.memory.Open(s.hub.opts.Memory, s.payer.Whole())
+	bind := q.Sharing.Cost.Bind
+	if bind == nil {
+		return q
+	}
+	w.bound = new(bind(ctx, &w.memory))
+	q = new(*q)
+	q.Match, q.Project, q.Sharing.Match = w.bound.Match, w.bound.Project, w.bound.Unbounded
+	if q.Window != nil {
+		q.Window = new(*q.Window)
+		q.Window.Order = w.bound.Order
+	}
+	if q.Rerun != nil {
+		q.Rerun = new(*q.Rerun)
+		q.Rerun.Incremental = w.plan(q.Rerun.Incremental)
+	}
+	return q
+}
+
+// plan returns the incremental plan to use in the workspace.
+func (w *workspace) plan(plan *predicate.Incremental) *predicate.Incremental {
+	if w.bound == nil || plan == nil {
+		return plan
+	}
+	plan = withFilters(plan, w.bound.Sources)
+	if plan.Total != nil {
+		plan.Total = new(*plan.Total)
+		plan.Total.Combine = w.bound.Combine
+	}
+	return plan
+}
+
+// withFilters returns a copy of a plan whose sources have other filters.
+func withFilters(plan *predicate.Incremental, filters []rowFilter) *predicate.Incremental {
+	plan = new(*plan)
+	plan.Sources = slices.Clone(plan.Sources)
+	for i, filter := range filters {
+		plan.Sources[i].Match = filter
+	}
+	return plan
+}
+
+// chargeRows charges for the records that are about to be decoded, which replace earlier ones.
+func (w *workspace) chargeRows(first, second *row.Record) error {
+	if w == nil {
+		return nil
+	}
+	return w.memory.Raise(&w.rowsPeak, int64(payloadSize(first)+payloadSize(second)))
+}
+
+func (w *workspace) close() {
+	if w.bound != nil {
+		w.bound.Release()
+	}
+	w.memory.Close()
+}
