@@ -15,9 +15,11 @@ const (
 	previewSQL  = "SELECT _owner, MAX(body), COUNT(*) FROM chat.groups.m GROUP BY _owner"
 )
 
-func inboxMemoryBench(t *testing.T) *bench {
+func inboxMemoryBench(t *testing.T) *bench { return inboxMemoryBenchOf(t, inboxMemory) }
+
+func inboxMemoryBenchOf(t *testing.T, userLive int64) *bench {
 	b := open(t, "", engine.Options{Storage: engine.Memory, UserGroups: true,
-		MemoryLimits: engine.MemoryLimits{User: 3 * inboxMemory, UserLive: inboxMemory}})
+		MemoryLimits: engine.MemoryLimits{User: 3 * userLive, UserLive: userLive}})
 	b.Run(root, "CREATE NAMESPACE chat")
 	b.Run(root, "CREATE TABLE chat.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, body TEXT, sender TEXT) WITH (AUTHOR = 'sender')")
 	return b
@@ -71,16 +73,39 @@ func TestEngine_inboxKeepsAGroupThatBecameTrusted(t *testing.T) {
 	})
 }
 
+// The groups share one compiled query, unless it is too large for the cache.
 func TestEngine_inboxLimitsCopiesOfALargeQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := inboxMemoryBench(t)
-		in := b.inbox(alice, inboxSQL+" WHERE body <> '"+strings.Repeat("x", 10_000)+"'", live.SubscribeOptions{})
+		b := inboxMemoryBenchOf(t, 4*inboxMemory)
+		filtered := func(n int) string { return inboxSQL + " WHERE body <> '" + strings.Repeat("x", n) + "'" }
+		large := b.inbox(alice, filtered(300_000), live.SubscribeOptions{})
+		small := b.inbox(alice, filtered(10_000)+" AND body <> CURRENT_USER()", live.SubscribeOptions{})
 		for range 8 {
 			b.invite(bob, "spam")
 		}
 		b.invite(root, "family")
-		in.shows(7, "family spam")
+		large.shows(7, "family spam")
+		small.shows(0, "family"+strings.Repeat(" spam", 8))
+	})
+}
+
+func TestEngine_inboxFailsIfItsOwnGroupsDoNotFit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBenchOf(t, 32<<10)
+		for range 20 {
+			b.invite(root, "family")
+		}
+		sub, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: inboxSQL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		msgs, _, err := sub.Poll(t.Context(), 10)
+		if end, _ := msgs[len(msgs)-1].(live.Ended); err != nil || !fault.Is(end.Err, fault.SubscriptionLimit) {
+			t.Errorf("got %+v, %v", msgs, err)
+		}
 	})
 }
 

@@ -207,7 +207,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 func (e *Engine) openRoute() {
 	o := route.Options{
 		Here: e.exec, Places: e, Nodes: e.nodes, Total: e.hub.Total(), Logger: e.opts.Logger,
-		DB: e.db, Groups: e.opts.Live.MaxGroups,
+		DB: e.db, Groups: e.opts.Live.MaxGroups, Memory: e.exec.Memory,
 		Inbox: inbox.NewInspector(e.db, e.catalog, e.nodes),
 	}
 	if c := e.opts.Cluster; c != nil {

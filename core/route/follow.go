@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -27,6 +28,8 @@ type follower struct {
 	id   session.Identity
 	sub  exec.Subscription
 	stay bool // it ends where this node has the shard no more
+
+	memory memory.Account // of sub
 
 	mu      sync.Mutex
 	source  live.Follower   // a subscription of the hub or a *stream; the last one
@@ -70,6 +73,9 @@ func (r *Router) follow(
 	id.ExpiresAt = time.Time{} // who has the live query ends it by then
 	f := &follower{r: r, id: id, sub: sub, stay: stay, columns: columns}
 	f.sub.After, f.sub.Known = nil, nil
+	if err := f.chargeRequest(&sub); err != nil {
+		return nil, err
+	}
 	source, err := f.open(ctx, sub, time.Now().Add(r.opts.Timeout))
 	if err != nil {
 		f.release()
@@ -215,6 +221,7 @@ func (f *follower) life() context.Context {
 }
 
 func (f *follower) release() {
+	f.memory.Close()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.cancel != nil {

@@ -175,10 +175,9 @@ func (g *groupsOf) open(chosen selection, from *place) {
 			case omit, fault.Is(err, fault.GroupNotFound):
 				// The next selection counts the group as omitted.
 				late = late || omit || time.Since(since) < joinTime
-			case fault.CodeOf(err).Info().Retryable && g.ctx.Err() == nil:
-				if late = true; !fault.Is(err, fault.SubscriptionLimit) {
-					unavailable[shard] = err
-				}
+			case fault.CodeOf(err).Info().Retryable && !fault.Is(err, fault.SubscriptionLimit) &&
+				g.ctx.Err() == nil:
+				late, unavailable[shard] = true, err
 			default:
 				g.fail(err)
 				return

@@ -33,6 +33,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -93,6 +94,9 @@ type Options struct {
 	// AtOnce is how many requests of other nodes are run at once; 512.
 	AtOnce int
 	Total  *live.Budget // of what waits for those who follow something; nil for no limit
+	// Memory is charged for the requests of live queries, and for their messages between nodes. It
+	// may be nil.
+	Memory *memory.Budget
 	Logger *slog.Logger // nil discards
 }
 

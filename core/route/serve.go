@@ -1,8 +1,10 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +64,8 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 	r.opened.Store(info.ID, source)
 	defer r.opened.Delete(info.ID)
 	t := &teller{send: send}
+	t.memory.Open(r.opts.Memory, payerOf(id))
+	defer t.memory.Close()
 	t.push(&told{Kind: kindOpened, Shard: source.Shard(), ID: info.ID, User: info.User,
 		Table: info.Table, Created: info.Created})
 	return r.guarded(func() error { return t.follow(ctx, source, wake, ask) })
@@ -71,15 +75,25 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 func (t *teller) follow(
 	ctx context.Context, source *live.Subscription, wake <-chan struct{}, ask *atomic.Bool,
 ) error {
-	return Follow(ctx, source, wake, func(msgs []live.Message) error {
+	var refused error
+	err := Follow(ctx, source, wake, func(msgs []live.Message) error {
+		// The rows and their encoding stay in memory while the other node does not read.
+		if refused = t.memory.Grow(2 * messagesSize(msgs)); refused != nil {
+			msgs = endForMemory(refused)
+		}
+		defer t.memory.Set(0)
 		for _, m := range msgs {
 			t.add(m, source.Columns())
 		}
 		if ask.Swap(false) {
 			t.push(&told{Kind: kindAsk})
 		}
-		return t.flush()
+		return cmp.Or(t.flush(), refused)
 	})
+	if refused != nil && errors.Is(err, refused) {
+		return nil // the last message has it
+	}
+	return err
 }
 
 // Follow gives tell what a live query has to tell, until it ends, tell fails or ctx ends. wake

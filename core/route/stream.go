@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -45,6 +46,7 @@ type stream struct {
 	err    error
 	shard  ident.ShardID
 	more   More
+	memory memory.Account // of the messages in queue, and of those that wait to enter it
 
 	mu      sync.Mutex
 	taken   sync.Cond // there is room, or it has ended
@@ -76,6 +78,7 @@ func (f *follower) stream(
 	life, cancel := context.WithCancel(f.life())
 	s := &stream{f: f, ctx: life, cancel: cancel, begun: make(chan struct{}), columns: f.Columns()}
 	s.taken.L = &s.mu
+	s.memory.Open(f.r.opts.Memory, payerOf(id))
 	context.AfterFunc(life, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -93,6 +96,7 @@ func (f *follower) stream(
 	case <-s.begun:
 	case <-ctx.Done():
 		cancel()
+		s.memory.Close()
 		return nil, fault.From(ctx.Err())
 	}
 	if s.err != nil {
@@ -121,6 +125,10 @@ func (s *stream) Asked() {
 
 // Told implements Listener.
 func (s *stream) Told(size int, msgs ...live.Message) {
+	if err := s.memory.Grow(int64(size)); err != nil {
+		size, msgs = 0, endForMemory(err)
+		defer s.cancel()
+	}
 	s.mu.Lock()
 	for !s.ended && s.ctx.Err() == nil && len(s.queue) > 0 && s.size+size > waitingBytes {
 		s.taken.Wait()
@@ -135,6 +143,8 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 				s.queue[len(s.queue)-1] = live.Ended{Reason: live.Moved, Cursor: e.Cursor}
 			}
 		}
+	} else {
+		s.memory.Shrink(int64(size))
 	}
 	s.mu.Unlock()
 	s.f.notify()
@@ -204,6 +214,7 @@ func (s *stream) Poll(ctx context.Context, most int) (msgs []live.Message, more 
 // emptied makes room behind a queue that was taken or dropped. REQUIRES: s.mu is held.
 func (s *stream) emptied() {
 	s.f.r.opts.Total.Add(-s.size)
+	s.memory.Shrink(int64(s.size))
 	s.queue, s.size = nil, 0
 	s.taken.Broadcast()
 }

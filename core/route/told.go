@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -92,6 +93,7 @@ type teller struct {
 	columns []result.Column // of the last rows
 	data    []byte          // the encoded messages
 	err     error           // of encoding
+	memory  memory.Account  // of the messages that are being sent
 }
 
 // maxIdleBuffer is the largest buffer that a teller keeps between two steps, in bytes.

@@ -174,6 +174,9 @@ func (c *conn) finish(err error) {
 	c.srv.opts.Total.Add(-len(c.outbox))
 	closeAccounts(c.outboxMemory)
 	c.outbox, c.outboxMemory = nil, nil
+	for _, account := range c.polls.memory {
+		account.Close()
+	}
 	c.mu.Unlock()
 	// Departing is slow during an outage, and a browser reconnects only once the socket is closed.
 	slow := time.AfterFunc(lingerTime, c.cut)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
 )
 
@@ -75,24 +74,4 @@ func (c *conn) sendResult(who session.Identity, payload []byte) {
 		c.outboxMemory = append(c.outboxMemory, account)
 		c.queueLocked(ws.OpText, payload)
 	}
-}
-
-// chargeBatch charges for a snapshot batch and its encoding, which a client that does not read
-// keeps alive. It returns nil for a small batch and for any other message.
-func (c *conn) chargeBatch(m live.Message) (*memory.Account, error) {
-	batch, ok := m.(live.Batch)
-	if !ok {
-		return nil, nil
-	}
-	var size int64
-	for _, row := range batch.Rows {
-		for _, v := range row {
-			size += 2 * int64(v.Size())
-		}
-	}
-	if size <= memory.Allowance {
-		return nil, nil
-	}
-	account := c.openAccount(c.lastIdentity())
-	return account, account.Grow(size)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -22,6 +23,8 @@ type slowPolls struct {
 	number   uint64      // of the last poll
 	timer    *time.Timer // set while checkPoll is still to be called
 	detached int         // polls whose writers were replaced
+	// memory has the accounts of the large results that such polls have left.
+	memory map[*sub]*memory.Account
 }
 
 // errDetached ends a writer that was replaced.
@@ -48,24 +51,41 @@ func (c *conn) pollOrDetach(told []byte, s *sub, source *live.Subscription) (
 	}
 
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	if !s.detached {
+		defer c.mu.Unlock()
 		c.polls.current, c.polls.told = nil, nil
 		return msgs, more, nil
 	}
+	c.mu.Unlock()
+	c.leavePolled(s, msgs)
+	return nil, false, errDetached
+}
+
+// leavePolled leaves the result of a detached poll for the next writer.
+func (c *conn) leavePolled(s *sub, msgs []live.Message) {
+	msgs, account := c.chargePolled(msgs)
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if s.detached = false; len(msgs) > 0 {
 		s.polled = msgs
+	}
+	if account != nil {
+		if c.polls.memory == nil {
+			c.polls.memory = make(map[*sub]*memory.Account)
+		}
+		c.polls.memory[s] = account
 	}
 	c.polls.detached--
 	c.changed.Broadcast()
 	c.wakeLocked(s)
-	return nil, false, errDetached
 }
 
 // takePolledLocked returns the result of a detached poll, if there is one yet. An unsubscribe does
 // not wait for it, because the client may use the id again.
 func (c *conn) takePolledLocked(s *sub) []live.Message {
 	msgs := s.polled
+	c.polls.memory[s].Close()
+	delete(c.polls.memory, s)
 	if s.polled = nil; c.subs[s.id] != s {
 		return []live.Message{live.Ended{Reason: live.Unsubscribed}}
 	}

@@ -337,7 +337,7 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 		buf = getBuffer()
 	}
 	for _, m := range msgs {
-		account, refused := c.chargeBatch(m)
+		account, refused := c.chargeLive(s, source, m)
 		if refused != nil {
 			m = live.Ended{Reason: live.Failed, Err: refused}
 		}

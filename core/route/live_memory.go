@@ -1,0 +1,57 @@
+package route
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/live"
+)
+
+// freeRequestBytes is the largest request that a follower keeps without a charge. The limits on the
+// number of subscriptions bound these.
+const freeRequestBytes = 4 << 10
+
+func payerOf(id session.Identity) memory.Payer {
+	return memory.PayerOf(id.Caller, id.Role, id.Acting())
+}
+
+// chargeRequest charges for the request that f keeps in order to open the live query again.
+func (f *follower) chargeRequest(sub *exec.Subscription) error {
+	if sub.Of != "" && !f.stay {
+		return nil // a part shares the request of its query over all groups
+	}
+	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +
+		rowsSize([][]value.Value{sub.Params})
+	f.memory.OpenLive(f.r.opts.Memory, payerOf(f.id))
+	return f.memory.Grow(max(size-freeRequestBytes, 0))
+}
+
+// messagesSize returns the memory of the values in msgs, which is about that of their encoding.
+func messagesSize(msgs []live.Message) (size int64) {
+	for _, m := range msgs {
+		switch m := m.(type) {
+		case live.Batch:
+			size += rowsSize(m.Rows)
+		case live.Changed:
+			if size += rowsSize(m.Rows) + rowsSize(m.Old); m.Append != nil {
+				size += int64(len(m.Append.Text))
+			}
+		}
+	}
+	return size
+}
+
+func rowsSize(rows [][]value.Value) (size int64) {
+	for _, row := range rows {
+		for i := range row {
+			size += int64(row[i].Size())
+		}
+	}
+	return size
+}
+
+// endForMemory returns the message that ends a live query in place of refused ones.
+func endForMemory(err error) []live.Message {
+	return []live.Message{live.Ended{Reason: live.Failed, Err: err}}
+}
