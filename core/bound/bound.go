@@ -19,7 +19,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -72,9 +71,6 @@ func (k key) name() string {
 	return fmt.Sprintf("%d:%s:%s", k.Table, hex.EncodeToString([]byte(k.User)), k.PK)
 }
 
-// weight returns how many rows a key counts as, so that the limit of rows also bounds their bytes.
-func (k key) weight() int { return (hex.DecodedLen(len(k.PK)) + keysize.Short - 1) / keysize.Short }
-
 // binding is who bound a row. Once it is being removed, gone is closed when
 // that is done.
 type binding struct {
@@ -110,9 +106,8 @@ func New(p Parts) *Rows { return &Rows{Parts: p, failed: make(chan struct{}, 1)}
 
 // Session is the end to which rows are bound.
 type Session struct {
-	all    *Rows
-	bound  map[key]struct{} // guarded by all.mu
-	weight int              // of bound
+	all   *Rows
+	bound map[key]struct{} // guarded by all.mu
 
 	memory *memory.Account // guarded by all.mu; see ChargeTo
 }
@@ -138,7 +133,6 @@ func (x *Rows) Session() Session { return Session{all: x} }
 func (x *Rows) give(k key, b *binding) {
 	if old := x.rows[k]; old != nil {
 		delete(old.session.bound, k)
-		old.session.weight -= k.weight()
 		old.session.memory.Shrink(k.size())
 	}
 	if b == nil {
@@ -153,7 +147,6 @@ func (x *Rows) give(k key, b *binding) {
 	}
 	x.rows[k] = b
 	b.session.bound[k] = struct{}{}
-	b.session.weight += k.weight()
 	b.session.memory.Force(k.size())
 }
 
@@ -238,10 +231,9 @@ func (x *Rows) take(
 		old := x.rows[k]
 		if old == nil || old.gone == nil {
 			defer x.mu.Unlock()
-			if _, mine := s.bound[k]; !mine && s.weight+k.weight() > x.Most {
+			if _, mine := s.bound[k]; !mine && len(s.bound) >= x.Most {
 				return nil, fault.New(fault.QuotaExceeded,
-					"the connection already has the maximum of %d bound rows (live.bound_rows); a row "+
-						"counts once for each %d bytes of its primary key", x.Most, keysize.Short)
+					"the connection already has the maximum of %d bound rows (live.bound_rows)", len(s.bound))
 			}
 			x.give(k, &binding{session: s, author: author})
 			return old, nil

@@ -1,6 +1,7 @@
 package owner_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -149,7 +150,7 @@ func TestKeySize_aliasMayLengthenAKey(t *testing.T) {
 
 func TestKeySize_locksAndBindingsCountBytes(t *testing.T) {
 	t.Parallel()
-	b := open(t, "", engine.Options{Storage: engine.Memory, Limits: exec.Limits{BoundRows: 40}})
+	b := open(t, "", engine.Options{Storage: engine.Memory, MemoryLimits: engine.MemoryLimits{User: 1 << 20}})
 	b.Run(root, "CREATE NAMESPACE chat; CREATE STREAM TABLE chat.s (k TEXT PRIMARY KEY) WITH (TTL = '1h'); "+
 		"CREATE TABLE chat.t (k TEXT PRIMARY KEY)")
 	c := b.Client(alice)
@@ -162,9 +163,15 @@ func TestKeySize_locksAndBindingsCountBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := bind("REPEAT('b', 8000)"); !fault.Is(err, fault.QuotaExceeded) {
-		t.Errorf("a second long key was bound: %v", err)
+	var err error
+	for i := 0; i < 100 && err == nil; i++ {
+		err = bind(fmt.Sprintf("REPEAT('%04d', 2000)", i))
 	}
+	if !fault.Is(err, fault.RateLimitExceeded) {
+		t.Errorf("binding 100 long keys within 1 MiB gives %v", err)
+	}
+	c.Session.Close()
+	c = b.Client(alice)
 
 	b.Run(alice, "INSERT INTO chat.t VALUES (REPEAT('a', 7997)), ('short')")
 	c.OK("2", "BEGIN; SAVEPOINT s; SELECT COUNT(*) FROM chat.t FOR UPDATE")
