@@ -321,12 +321,7 @@ func isKeyColumn(q *predicate.Query, c *result.Column) bool {
 const eventOverhead = 256
 
 func (e *Event) measure() {
-	e.size = eventOverhead
-	for _, columns := range [2][]result.Column{e.Columns, e.OldColumns} {
-		for i := range columns {
-			e.size += len(columns[i].Name) // the encoding repeats them
-		}
-	}
+	e.size = eventOverhead + e.nameBytes()
 	for _, rows := range [2][][]value.Value{e.Rows, e.Old} {
 		for _, r := range rows {
 			e.size += rowSize(r)
@@ -335,6 +330,16 @@ func (e *Event) measure() {
 	if e.Append != nil {
 		e.size += len(e.Append.Text)
 	}
+}
+
+// nameBytes returns the size of the column names, which the event's encoding repeats.
+func (e *Event) nameBytes() (n int) {
+	for _, columns := range [2][]result.Column{e.Columns, e.OldColumns} {
+		for i := range columns {
+			n += len(columns[i].Name)
+		}
+	}
+	return n
 }
 
 // setID sets the key of the event's row, after measure.

@@ -28,6 +28,9 @@ type kept struct {
 	told *version // what the subscriber has, or is being given
 	at   int      // rows of told that it was given, while it is loading
 	num  int      // of the next batch
+	// nameBytes is the size of the column names in the last events, whose encodings repeat them and
+	// stay with the result. Its account covers only their values.
+	nameBytes int
 
 	// Guarded by shard.mu.
 	pos    clock.Seq // told is the result at it
@@ -86,8 +89,11 @@ func (k *kept) follow(ctx context.Context, s *Subscription) error {
 	if err != nil {
 		return err
 	}
+	if len(a.events) > 0 {
+		k.nameBytes = 0
+	}
 	for _, e := range a.events {
-		s.out = append(s.out, Changed{e})
+		s.out, k.nameBytes = append(s.out, Changed{e}), k.nameBytes+e.nameBytes()
 	}
 	k.told = a.version
 	k.note(s, a)

@@ -88,6 +88,9 @@ func (s *Subscription) chargeState() error {
 	if s.snap != nil {
 		bytes += s.snap.bytes + len(s.snap.next) + len(s.snap.below)
 	}
+	if s.kept != nil {
+		bytes += s.kept.nameBytes
+	}
 	if s.part {
 		bytes += partBytes
 	} else {

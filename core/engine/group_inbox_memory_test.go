@@ -109,6 +109,34 @@ func TestEngine_inboxFailsIfItsOwnGroupsDoNotFit(t *testing.T) {
 	})
 }
 
+func TestEngine_inboxIsChargedForRowsOfTheNextBatch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		const rowBytes = 100_000
+		body := strings.Repeat("x", rowBytes)
+		for range 2 {
+			b.say(root, b.invite(root, body), body)
+		}
+		sub, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: inboxSQL, Options: live.SubscribeOptions{BatchSize: 3}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		for more := true; more; {
+			if _, more, err = sub.Poll(t.Context(), 10); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if used := b.DB.MemoryBudget().Stats().Used; used < rowBytes || used > 2*rowBytes {
+			t.Errorf("the fourth row waits, and %d bytes are charged", used)
+		}
+		if sub.Close(live.Unsubscribed); b.DB.MemoryBudget().Stats().Used != 0 {
+			t.Error("memory stays charged")
+		}
+	})
+}
+
 // These are the ways around a stranger's large rows that docs/access/groups.md recommends.
 func TestEngine_selectAroundLargeGroups(t *testing.T) {
 	t.Parallel()

@@ -75,6 +75,28 @@ func TestEngine_compiledLiveQueriesAreCharged(t *testing.T) {
 	b.expectNoMemoryInUse()
 }
 
+func TestEngine_longNamesOfLiveResultsAreCharged(t *testing.T) {
+	t.Parallel()
+	b := liveMemoryBench(t)
+	v := b.view(alice, "SELECT id, '"+strings.Repeat("n", 30_000)+"' IS NULL FROM chat.notes LIMIT 100", true)
+	v.drain()
+	b.Run(alice, "INSERT INTO chat.notes (id) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) SELECT i FROM n")
+	var last live.Message
+	for more := true; more; {
+		msgs, again, err := v.sub.Poll(t.Context(), 10)
+		if more = again; err != nil {
+			t.Fatal(err)
+		}
+		if len(msgs) > 0 {
+			last = msgs[len(msgs)-1]
+		}
+	}
+	if end, _ := last.(live.Ended); !fault.Is(end.Err, fault.SubscriptionLimit) {
+		t.Errorf("3 MB of names end with %T", last)
+	}
+	b.expectNoMemoryInUse()
+}
+
 // A live query that shows short columns of long rows keeps only those.
 func TestEngine_liveQueriesDoNotKeepWholeRows(t *testing.T) {
 	const rows, rowBytes = 60, 100_000

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -66,6 +67,7 @@ type groupsOf struct {
 	regrouped bool        // the cursor is to be told, of other groups than before
 
 	window *readahead.Window // see withReadAhead
+	memory memory.Account    // of the rows that wait for a later Poll
 
 	reportedOmitted int  // the last value of omitted that the subscriber was sent
 	cursorDue       bool // see needsCursor
@@ -102,6 +104,7 @@ func (f *follower) ofGroups(
 		parts: make(map[ident.GroupID]*followed), snapshot: true, opening: true,
 		batch:        cmp.Or(sub.Options.BatchSize, defaultBatch),
 		failedGroups: make(map[ident.GroupID]time.Time)}
+	g.memory.Open(f.r.opts.Memory, payerOf(f.id))
 	if sub.Known != nil {
 		g.known = *sub.Known
 	}

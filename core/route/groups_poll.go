@@ -59,6 +59,9 @@ func (g *groupsOf) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 			break // ctx has ended, which the next call says
 		}
 	}
+	if err := g.chargeWaitingRows(); err != nil && end == nil {
+		end = &live.Ended{Reason: live.Failed, Err: err}
+	}
 	if end != nil {
 		if cursor := g.tell(); !g.snapshot { // a partial snapshot can't be resumed
 			end.Groups = cursor
@@ -299,7 +302,9 @@ func (g *groupsOf) nextBatch(read bool) live.Batch {
 		b.Status = live.Loading
 	}
 	g.number++
-	if g.rows, g.size = g.rows[n:], 0; !read || len(g.rows) > 0 {
+	g.rows, g.size = slices.Clone(g.rows[n:]), 0 // a copy, which does not keep the rows of b
+	g.memory.Set(rowsSize(g.rows))
+	if !read || len(g.rows) > 0 {
 		g.mu.Lock()
 		g.waiting = true
 		g.mu.Unlock()
@@ -391,6 +396,7 @@ func (g *groupsOf) Close(why live.EndReason) { g.release(why) }
 func (g *groupsOf) release(why live.EndReason) {
 	g.anchor.Close(why)
 	g.cancel()
+	g.memory.Close()
 	g.mu.Lock()
 	var open []*live.Subscription
 	for _, p := range g.parts {

@@ -27,6 +27,15 @@ func (f *follower) chargeRequest(sub *exec.Subscription) error {
 	return f.memory.Grow(max(size-freeRequestBytes, 0))
 }
 
+// chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
+func (g *groupsOf) chargeWaitingRows() error {
+	size := rowsSize(g.rows)
+	if g.amid != nil && g.amid.last != nil {
+		size += rowsSize(g.amid.last.Rows)
+	}
+	return g.memory.Resize(size)
+}
+
 // messagesSize returns the memory of the values in msgs, which is about that of their encoding.
 func messagesSize(msgs []live.Message) (size int64) {
 	for _, m := range msgs {
