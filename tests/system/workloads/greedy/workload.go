@@ -116,7 +116,7 @@ func (r *run) setUp(ctx context.Context) error {
 	if err := errors.Join(routesErr, messagesErr, rateErr); err != nil {
 		return err
 	}
-	r.kinds = slices.Concat(statementKinds(), textKinds(), writeKinds(), liveKinds(),
+	r.kinds = slices.Concat(statementKinds(), textKinds(), writeKinds(), bulkKinds(), liveKinds(),
 		connectionKinds(), messages, routes)
 	r.pacer.interval = time.Second / time.Duration(rate)
 	r.letters = randomLetters(r.Rand("letters"), 2*maxText)

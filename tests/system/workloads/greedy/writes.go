@@ -51,9 +51,7 @@ func writeKinds() []kind {
 		{"long keys in the cold tier", 2, 30, succeeds, func(g *guest, _ int) {
 			g.fill("marks")
 			g.sql("INSERT INTO chat.marks VALUES %s", g.longKeys(120, "1"))
-			_, err := dba(g.Env).Rows(g.ctx, "FLUSH TABLE chat.marks")
-			g.fail(err)
-			g.fail(dba(g.Env).AwaitJobs(g.ctx, "chat"))
+			g.operate("FLUSH TABLE chat.marks")
 			g.sql("SELECT n FROM chat.marks WHERE name > '%s' ORDER BY name LIMIT 1", g.text(longKey))
 		}},
 		{"short keys in large statements", 4, 100, succeeds, func(g *guest, _ int) {
