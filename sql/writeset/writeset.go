@@ -47,6 +47,9 @@ type Write struct {
 	// RemovedTextBytes is by how much the full-text entries that the write removes are larger than
 	// those that it adds.
 	RemovedTextBytes int
+	// ReplacedBytes is the size of the stored row, which the commit reads and copies to the history.
+	// It may be 0 if that is accounted for in another way.
+	ReplacedBytes int
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
 	// Expect says nothing. In an Update, it is a hint that only this text may have grown.
 	Tail *row.Tail
@@ -57,7 +60,8 @@ type Write struct {
 }
 
 func (w *Write) size() int {
-	n := len(w.PK) + len(w.Payload) + w.Keys.size() + w.RepeatedKeyBytes + w.RemovedTextBytes
+	n := len(w.PK) + max(len(w.Payload), w.ReplacedBytes) + w.Keys.size() + w.RepeatedKeyBytes +
+		w.RemovedTextBytes
 	if w.Old != nil {
 		n += len(w.Old.Payload)
 	}
@@ -124,7 +128,7 @@ func (s *Set) Add(w Write) {
 	}
 	s.undo.save(prev)
 	s.expectChanges(len(w.Entries) + len(prev.Entries))
-	w.Old, w.Keys = prev.Old, prev.Keys.merged(w.Keys)
+	w.Old, w.ReplacedBytes, w.Keys = prev.Old, prev.ReplacedBytes, prev.Keys.merged(w.Keys)
 	w.RepeatedKeyBytes = max(w.RepeatedKeyBytes, prev.RepeatedKeyBytes) // of the stored row too
 	w.RemovedTextBytes = max(w.RemovedTextBytes, prev.RemovedTextBytes)
 	s.bytes += w.size() - prev.size()

@@ -43,6 +43,7 @@ type storedRow struct {
 	seq  clock.Seq     // 0 if the key was free
 	vals []value.Value // with the system columns
 	cold *row.Record   // the record, if it was fetched from a segment
+	size int           // of the record's payload
 	// movedTo is the new row if this one is removed because its primary key changes.
 	movedTo []value.Value
 }
@@ -116,7 +117,8 @@ func (w *writer) decode(pk []byte, rec row.Record) (_ *storedRow, err error) {
 			return nil, err
 		}
 	}
-	old := &storedRow{pk: pk, seq: rec.Seq, vals: make([]value.Value, len(w.Table.Columns))}
+	old := &storedRow{pk: pk, seq: rec.Seq, size: len(rec.Payload),
+		vals: make([]value.Value, len(w.Table.Columns))}
 	if rec.Thawed {
 		old.cold = new(rec)
 	}
@@ -155,7 +157,8 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	if err != nil {
 		return err
 	}
-	size := len(pk) + len(payload) + writeOverhead + removed
+	write.ReplacedBytes = w.replacedBytes(old, len(payload))
+	size := len(pk) + max(len(payload), write.ReplacedBytes) + writeOverhead + removed
 	if old.cold != nil {
 		size += len(old.cold.Payload)
 	}
@@ -182,6 +185,24 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	w.x.Tick()
 	w.x.TickBytes(size)
 	return w.x.Err()
+}
+
+// replacedBytes returns writeset.Write.ReplacedBytes for a write that replaces old with newSize
+// bytes. Without it, emptying many large rows would cost their owner nothing.
+//
+// The first write of a commit is free of this charge, so that a row that appends have grown beyond
+// its owner's memory can still be emptied.
+func (w *writer) replacedBytes(old *storedRow, newSize int) int {
+	pending := w.x.Env.Pending
+	switch {
+	case old.cold != nil: // counted as Write.Old
+		return 0
+	case w.set.Len() == 0 && (pending == nil || pending.Len() == 0):
+		return 0
+	case old.size > newSize && w.ownWrite(old.pk) != nil: // counted with the earlier write
+		return 0
+	}
+	return old.size
 }
 
 func (w *writer) sameIndexedValues(before, after []value.Value) bool {
