@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/greedy"
 )
 
 // scenarios are those that CI runs, the longest first.
@@ -31,6 +32,7 @@ var scenarios = []struct {
 		faults: "failpoint:segment_pending kill failpoint:segment_writing kill failpoint:segment_uploaded"},
 	{nodes: 1, engine: "redis", workloads: "coldtier",
 		faults: "kill-redis failpoint:segment_pending kill failpoint:segment_writing kill-redis failpoint:segment_uploaded"},
+	{nodes: 1, workloads: "greedy", faults: "none"},
 	{nodes: 1, workloads: "features", faults: "kill split restart", exact: true},
 	{nodes: 1, workloads: "model", faults: "none kill none restart"},
 	{nodes: 1, workloads: "model", faults: "none full-disk none none"},
@@ -48,6 +50,10 @@ func TestScenarios(t *testing.T) {
 	for i, s := range scenarios {
 		if _, err := exec.LookPath("redis-server"); s.engine == "redis" && err != nil {
 			t.Run("engine redis", func(t *testing.T) { t.Skip(err) })
+			continue
+		}
+		if err := greedy.Unavailable(); s.workloads == "greedy" && err != nil {
+			t.Run("workload greedy", func(t *testing.T) { t.Skip(err) })
 			continue
 		}
 		slots <- struct{}{}

@@ -14,18 +14,20 @@ import (
 )
 
 // fillQuota stores rows of a megabyte or more until they take most of the account's quota.
-// The statement has verbs for a key and a text.
-func (g *guest) fillQuota(insert string) {
+// The statement has verbs for a key and a text. It returns the label of the writes.
+func (g *guest) fillQuota(insert string) (label string) {
+	label = g.name()
 	size, total := pick(g, 1_000_000, 4_000_000), 90_000_000
 	if g.Brief {
 		total /= 10
 	}
 	g.aside(func() {
 		for range total / size {
-			g.post(object{"label": g.kind, "sql": fmt.Sprintf(insert, g.unique(),
+			g.post(object{"label": label, "sql": fmt.Sprintf(insert, g.unique(),
 				fmt.Sprintf("REPEAT('%s', %d)", g.text(100_000), size/100_000))})
 		}
 	})
+	return label
 }
 
 // operate runs a statement of a dba, and waits for its job.
@@ -47,11 +49,11 @@ func (g *guest) awaitJobs() {
 	}))
 }
 
-// hugeImage has as many pixels as the source of a thumbnail may have, in a small file.
+// hugeImage is a small file whose pixels just fit into the memory for thumbnails.
 var hugeImage = sync.OnceValues(func() ([]byte, error) {
 	var file bytes.Buffer
 	encoder := png.Encoder{CompressionLevel: png.BestSpeed}
-	err := encoder.Encode(&file, image.NewGray(image.Rect(0, 0, 8000, 7900)))
+	err := encoder.Encode(&file, image.NewGray(image.Rect(0, 0, 5400, 5400)))
 	return file.Bytes(), err
 })
 
@@ -75,8 +77,9 @@ func bulkKinds() []kind {
 			g.fillQuota(insertNote)
 			s := g.dial()
 			defer s.close()
-			for _, query := range []string{"* FROM chat.notes", "id FROM chat.notes", "COUNT(*) FROM chat.notes",
-				"id FROM chat.notes ORDER BY body LIMIT 500", "MAX(body) FROM chat.notes"} {
+			for _, query := range []string{"* FROM chat.notes", "id FROM chat.notes",
+				"COUNT(*) FROM chat.notes", "MAX(body) FROM chat.notes",
+				"id FROM chat.notes ORDER BY body LIMIT 500"} {
 				s.subscribe("SELECT %s", query)
 			}
 			g.post(object{"sql": "DELETE FROM chat.notes"})
@@ -92,10 +95,10 @@ func bulkKinds() []kind {
 			overAllRows(g, func(sql string) { g.sql("%s", sql) })
 		}},
 		{"undo of large rows", 1, 2, mayNotFit, func(g *guest, _ int) {
-			g.fillQuota("INSERT INTO chat.messages (id, content) VALUES (%d, %s)")
-			g.sql("SHOW CHANGES LABEL '%s'", g.kind)
+			label := g.fillQuota("INSERT INTO chat.messages (id, content) VALUES (%d, %s)")
+			g.sql("SHOW CHANGES LABEL '%s'", label)
 			g.request(object{"sql": "DELETE FROM chat.messages", "dry_run": true})
-			g.sql("UNDO CHANGES LABEL '%s'", g.kind)
+			g.sql("UNDO CHANGES LABEL '%s'", label)
 			g.operate("TRUNCATE TABLE chat.messages")
 		}},
 		{"export and erasure of a full account", 1, 2, succeeds, func(g *guest, _ int) {
@@ -109,21 +112,21 @@ func bulkKinds() []kind {
 		{"dropping a full group", 1, 2, succeeds, func(g *guest, _ int) {
 			g.dropGroups()
 			group := g.value("CREATE GROUP")
-			g.fillQuota("EXECUTE IN GROUP '" + group + "' (INSERT INTO chat.posts (id, body) VALUES (%d, %s))")
+			g.fillQuota("EXECUTE IN GROUP '" + group +
+				"' (INSERT INTO chat.posts (id, body) VALUES (%d, %s))")
 			g.sql("DROP GROUP '%s'", group)
 			g.awaitJobs()
 		}},
-		{"thumbnails of huge images", 1, 6, []string{ok, "RATE_LIMIT_EXCEEDED", "FILE_TOO_LARGE"},
-			func(g *guest, _ int) {
-				file, err := hugeImage()
-				g.fail(err)
-				target := "/v1/files/chat/" + g.name() + ".png"
-				g.prepare(func() reply { // the text after the image makes each file different
-					return g.http(http.MethodPut, target, http.Header{"Content-Type": {"image/png"}},
-						slices.Concat(file, []byte(g.name())))
-				})
-				g.http(http.MethodGet, target+"?w=320", nil, nil)
-			}},
+		{"thumbnails of huge images", 1, 6, succeeds, func(g *guest, _ int) {
+			file, err := hugeImage()
+			g.fail(err)
+			target := "/v1/files/chat/" + g.name() + ".png"
+			g.prepare(func() reply { // the text after the image makes each file different
+				return g.http(http.MethodPut, target, http.Header{"Content-Type": {"image/png"}},
+					slices.Concat(file, []byte(g.name())))
+			})
+			g.http(http.MethodGet, target+"?w=320", nil, nil)
+		}},
 		{"forms with many files", 1, 10, succeeds, func(g *guest, _ int) {
 			var body bytes.Buffer
 			form := multipart.NewWriter(&body)

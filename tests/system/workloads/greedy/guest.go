@@ -22,8 +22,9 @@ import (
 
 // The outcome of a request is one of these, an error code, or an HTTP status that came without one.
 const (
-	ok     = "ok"
-	closed = "closed" // the server has ended the connection
+	ok      = "ok"
+	changed = "changed" // a write has reached the guest's live queries
+	closed  = "closed"  // the server has ended the connection
 )
 
 // maxText is the longest text that fits into a request beside its other parts.

@@ -8,6 +8,8 @@ import (
 // mayNotFit are the outcomes of a kind of which a single request may exceed the guest's memory.
 var mayNotFit = []string{ok, "RATE_LIMIT_EXCEEDED", "SUBSCRIPTION_LIMIT"}
 
+var delivers = []string{changed}
+
 // renew ends the guest's live queries once it has as many as the server allows.
 func (g *guest) renew(i int) *socket {
 	if s := g.socket(); i%45 == 44 {
@@ -39,14 +41,14 @@ func liveKinds() []kind {
 				"SUBSCRIBE TO chat.notes WHERE body <> '%s'"),
 				g.text(textSizes[(3*i)%len(textSizes)]))
 		}},
-		{"live queries with long lists", 3, 90, succeeds, func(g *guest, i int) {
+		{"live queries with long lists", 3, 90, delivers, func(g *guest, i int) {
 			g.fill("notes")
 			s := g.renew(i)
 			s.subscribe("SELECT id FROM chat.notes WHERE id IN (0, %s)",
 				list([]int{500, 5000, 45_000}[i%3], func(int) string { return fmt.Sprint(g.unique()) }))
 			s.change("DELETE FROM chat.notes WHERE id = 0; INSERT INTO chat.notes VALUES (0, '')")
 		}},
-		{"slow live filters", 1, 3, succeeds, func(g *guest, _ int) {
+		{"slow live filters", 1, 3, delivers, func(g *guest, _ int) {
 			g.fill("notes")
 			s := g.dial()
 			defer s.close()
@@ -69,7 +71,7 @@ func liveKinds() []kind {
 			}
 			s.change("INSERT INTO chat.notes VALUES (%d, 'a')", first)
 		}},
-		{"live queries that copy a large column many times", 1, 4, succeeds, func(g *guest, _ int) {
+		{"live queries that copy a large column many times", 1, 4, delivers, func(g *guest, _ int) {
 			g.fill("notes")
 			s := g.dial()
 			defer s.close()
@@ -80,7 +82,7 @@ func liveKinds() []kind {
 			}
 			s.change("INSERT INTO chat.notes VALUES (%d, '%s')", first, g.text(maxText))
 		}},
-		{"many live queries over large commits", 1, 6, succeeds, func(g *guest, i int) {
+		{"many live queries over large commits", 1, 6, delivers, func(g *guest, i int) {
 			g.fill("notes")
 			for n := 0; i == 0 && n < 45; n++ {
 				g.socket().subscribe("SELECT id FROM chat.notes WHERE body <> '%s' AND id < 0", g.name())
@@ -91,14 +93,14 @@ func liveKinds() []kind {
 			})
 			g.socket().change("INSERT INTO chat.notes VALUES %s, (-%d, '')", rows, g.unique())
 		}},
-		{"live results without a key", 6, 150, succeeds, func(g *guest, i int) {
+		{"live results without a key", 6, 150, delivers, func(g *guest, i int) {
 			g.fill("notes")
 			for n := 0; i == 0 && n < 3; n++ {
 				g.socket().subscribe("SELECT DISTINCT CONCAT(body, '%s') AS body FROM chat.notes", g.name())
 			}
 			g.socket().change("REPLACE INTO chat.notes VALUES (1, '%s')", g.text(300_000))
 		}},
-		{"live queries over long keys", 3, 60, succeeds, func(g *guest, i int) {
+		{"live queries over long keys", 3, 60, delivers, func(g *guest, i int) {
 			g.fill("marks")
 			for n := 0; i == 0 && n < 3; n++ {
 				g.socket().subscribe("SELECT name, n FROM chat.marks WHERE n > -%d", g.unique())

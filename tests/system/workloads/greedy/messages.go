@@ -19,7 +19,9 @@ var messages = map[string]func(g *guest, i int){
 		if message["method"] == "jwt" && message["token"] == g.account.token && i%2 == 1 {
 			message["features"] = []string{g.text(30_000)}
 		}
-		g.dial().ask(message, "auth_success", "auth_error")
+		s := g.dial()
+		g.aside(func() { s.ask(object{"type": "ping"}, "pong") }) // skips the reply to the header
+		s.ask(message, "auth_success", "auth_error")
 	},
 	"query": func(g *guest, i int) {
 		message := object{"sql": "USE chat; SELECT id AS " + g.name() + " FROM notes"}

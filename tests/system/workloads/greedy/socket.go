@@ -149,5 +149,6 @@ func (s *socket) change(format string, args ...any) {
 			}
 			return len(waiting) == 0
 		})
+		s.g.record("a change", reply{outcome: changed})
 	}
 }
