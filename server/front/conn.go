@@ -172,7 +172,8 @@ func (c *conn) giveAway() {
 		c.rwc.Close()
 		return
 	}
-	b := &begun{Conn: c.rwc, raw: c.raw, read: c.buf}
+	b := &begun{Conn: c.rwc, raw: c.raw, read: c.buf,
+		head: headCharge{total: &c.server.largeHeads, reading: true}}
 	if c.request.TLS != nil {
 		c.server.others.give(&begunSecure{b, c.request.TLS})
 		return

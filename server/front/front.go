@@ -35,7 +35,8 @@ type Options struct {
 	Path string
 	// HTTP serves all else. Its Handler, ReadHeaderTimeout and IdleTimeout hold
 	// for the requests that are read here too. The handler keeps nothing of a
-	// request for Path after it has returned. Serve wraps its Handler and sets its ConnContext.
+	// request for Path after it has returned. Serve wraps its Handler and ConnState, and sets
+	// its ConnContext.
 	HTTP *http.Server
 	// Foreign tells by its header that a request is for net/http, as one whose
 	// answer streams. nil is none.
@@ -56,6 +57,8 @@ type Server struct {
 	others   *handover
 	handler  http.Handler // that of opts.HTTP, before intercept
 	stopping atomic.Bool
+
+	largeHeads atomic.Int64 // see head_memory.go
 
 	conns sync.WaitGroup
 	mu    struct {

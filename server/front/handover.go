@@ -51,6 +51,16 @@ type begun struct {
 	net.Conn
 	raw  net.Conn // as it was accepted
 	read []byte   // what is given out first
+	head headCharge
+}
+
+// asBegun returns the begun that c is. It reports false for a connection of HTTP/2.
+func asBegun(c net.Conn) (*begun, bool) {
+	if secure, ok := c.(*begunSecure); ok {
+		return secure.begun, true
+	}
+	b, ok := c.(*begun)
+	return b, ok
 }
 
 var _ interface{ NetConn() net.Conn } = (*begun)(nil) // package ws looks for it
@@ -61,6 +71,17 @@ func (c *begun) NetConn() net.Conn { return c.Conn }
 
 // Read implements net.Conn.
 func (c *begun) Read(p []byte) (int, error) {
+	if err := c.head.add(nil); err != nil { // net/http may have read a part of the head already
+		return 0, err
+	}
+	n, err := c.readNext(p)
+	if refused := c.head.add(p[:n]); refused != nil {
+		return 0, refused
+	}
+	return n, err
+}
+
+func (c *begun) readNext(p []byte) (int, error) {
 	if len(c.read) == 0 {
 		return c.Conn.Read(p)
 	}

@@ -21,15 +21,24 @@ func (s *Server) intercept() {
 	other := s.opts.HTTP
 	s.handler = other.Handler
 	other.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if from, ok := r.Context().Value(begunKey{}).(*begun); ok {
+			defer from.head.release() // a hijacked connection gets no further state
+		}
 		if !s.takeBack(w, r) {
 			s.handler.ServeHTTP(w, r)
 		}
 	})
 	other.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		if secure, ok := c.(*begunSecure); ok {
-			c = secure.begun
+		if b, ok := asBegun(c); ok {
+			return context.WithValue(ctx, begunKey{}, b)
 		}
-		return context.WithValue(ctx, begunKey{}, c)
+		return ctx
+	}
+	before := other.ConnState
+	other.ConnState = func(c net.Conn, state http.ConnState) {
+		if noteState(c, state); before != nil {
+			before(c, state)
+		}
 	}
 }
 
