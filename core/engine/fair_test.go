@@ -7,10 +7,24 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
+
+// Compiling a live query computes its constants, which can take as long as any statement.
+func TestEngine_Subscribe_isLimitedAndCounted(t *testing.T) {
+	t.Parallel()
+	b := open(t, "", engine.Options{Storage: engine.Memory, Limits: exec.Limits{StatementTimeout: time.Second}})
+	b.Chat()
+	slow := "SELECT id FROM chat.messages WHERE conversation = (CONCAT(REPEAT('h', 8000000), 'b') LIKE '%" +
+		strings.Repeat("h_", 2000) + "b%')"
+	if _, err := b.DB.Subscribe(t.Context(), bob, engine.Subscription{SQL: slow}); !fault.Is(err, fault.StatementTimeout) {
+		t.Errorf("subscribing gives %v", err)
+	}
+	b.Want(root, "true", "SELECT total_ms > 900 FROM system.user_stats WHERE user_id = 'bob'")
+}
 
 func TestEngine_Subscribe_limitsOfUser(t *testing.T) {
 	t.Parallel()

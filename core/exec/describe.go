@@ -29,7 +29,7 @@ func (x *Executor) Describe(
 	ctx context.Context, id session.Identity, req Request, describe Describer,
 ) (d Description, err error) {
 	bound := false
-	params, err := x.sessions.Inspect(ctx, id, req.internal(), func(st dispatch.Statement) error {
+	bind := func(ctx context.Context, st dispatch.Statement) error {
 		r := &run{x: x, id: id, req: st.Request, session: st.State, st: st.Parsed, number: 1}
 		var err error
 		if d, err = r.describe(ctx, describe); x.Reader.Doubts(err) {
@@ -41,7 +41,8 @@ func (x *Executor) Describe(
 			return nil
 		}
 		return err
-	})
+	}
+	params, err := x.sessions.Inspect(ctx, id, req.internal(), bind)
 	if err == nil && !bound {
 		d = Description{Params: make([]value.Kind, params)}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -61,8 +62,29 @@ type Subscription struct {
 // Subscribe opens a live query. It blocks for compiling only; rows are read
 // when the subscription is polled.
 func (x *Executor) Subscribe(ctx context.Context, id session.Identity, sub Subscription) (
-	*live.Subscription, error,
+	s *live.Subscription, err error,
 ) {
+	ctx, task := x.sessions.StartTask(ctx, id, len(sub.SQL))
+	defer task.Pause()
+	// Parsing and compiling can take as long as a statement, even if the query is then refused.
+	m := &liveMeter{x: x, id: id, sql: sub.SQL, namespace: sub.Namespace, remote: sub.Remote,
+		name: x.Board.Meter.Name(meter.Normalize(sub.SQL))}
+	err = m.Measure(ctx, func(ctx context.Context, _ *cost.Usage) (err error) {
+		s, err = x.subscribeOnCurrentSchema(ctx, id, sub)
+		return err
+	})
+	if err != nil && s != nil { // KILL QUERY came too late to stop it
+		s.Close(live.Killed)
+		return nil, err
+	}
+	return s, err
+}
+
+// subscribeOnCurrentSchema is subscribe, and tries again if a table may have been missing only so
+// far, or only on this node.
+func (x *Executor) subscribeOnCurrentSchema(
+	ctx context.Context, id session.Identity, sub Subscription,
+) (*live.Subscription, error) {
 	s, err := x.subscribe(ctx, id, sub)
 	if err != nil {
 		var made bool
@@ -108,7 +130,9 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	r.memory.Open(x.Memory, payerOf(r.id))
 	defer r.memory.Close()
-	spec, err := r.compileLive(ctx, query)
+	r.deadline.Init(ctx, time.Now().Add(x.limits.StatementTimeout))
+	defer r.deadline.Cancel()
+	spec, err := r.compileLive(&r.deadline, query)
 	if replica.IsElsewhere(err) {
 		return nil, err
 	}

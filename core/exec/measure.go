@@ -150,6 +150,10 @@ func (m *liveMeter) Measure(ctx context.Context, work cost.Work) (err error) {
 	usage := m.x.enter(p, meter.Live)
 	err = errPanic // unless the work ends
 	defer func() {
+		if replica.IsElsewhere(err) { // another node runs and counts it
+			m.x.Board.Leave(p)
+			return
+		}
 		var code fault.Code
 		// Errors without a code are the hub's signals to itself, such as for a new snapshot.
 		if failure, ok := errors.AsType[*fault.Error](err); ok {

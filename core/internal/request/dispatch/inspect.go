@@ -12,18 +12,29 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
+// StartTask returns a context in which the work on a text of textBytes takes turns with other
+// users' work. Parsing does not yield, so a long text waits for its turn first. The caller must
+// pause the task when the work ends.
+func (m *Manager) StartTask(ctx context.Context, id session.Identity, textBytes int) (
+	context.Context, *fair.Task,
+) {
+	task := new(fair.Task)
+	task.Init(m.Hub.Scheduler(), id.Caller, id.Role)
+	if textBytes > longText || task.UserIsWaiting() {
+		task.TakeTurn(ctx)
+	}
+	return new(fair.Context).With(ctx, task), task
+}
+
 // Inspect parses the only statement of a request as its session would, and returns the number of
 // its parameters. It calls bind if that is a query or a write whose plan does not depend on their
 // values.
 func (m *Manager) Inspect(
-	ctx context.Context, id session.Identity, req Request, bind func(Statement) error,
+	ctx context.Context, id session.Identity, req Request,
+	bind func(context.Context, Statement) error,
 ) (params int, err error) {
-	var task fair.Task
-	task.Init(m.Hub.Scheduler(), id.Caller, id.Role)
+	ctx, task := m.StartTask(ctx, id, len(req.SQL))
 	defer task.Pause()
-	if len(req.SQL) > longText || task.UserIsWaiting() {
-		task.TakeTurn(ctx)
-	}
 	s := req.Session
 	if s == nil {
 		s = m.NewSession()
@@ -63,10 +74,11 @@ func (m *Manager) Inspect(
 			return 0, err
 		}
 		if s.mysql.mentions(&stmts[0], s.mysql.temporary.all()) != nil {
-			return params, s.mysql.bindOnHost(Statement{ID: id, Request: &req, Parsed: &stmts[0]}, bind)
+			return params, s.mysql.bindOnHost(Statement{ID: id, Request: &req, Parsed: &stmts[0]},
+				func(st Statement) error { return bind(ctx, st) })
 		}
 	}
-	return params, bind(Statement{ID: id, Request: &req, Parsed: &stmts[0], State: &s.state})
+	return params, bind(ctx, Statement{ID: id, Request: &req, Parsed: &stmts[0], State: &s.state})
 }
 
 func isPlanned(k dialect.Kind) bool {
