@@ -60,8 +60,9 @@ type Write struct {
 }
 
 func (w *Write) size() int {
-	n := len(w.PK) + max(len(w.Payload), w.ReplacedBytes) + w.Keys.size() + w.RepeatedKeyBytes +
-		w.RemovedTextBytes
+	n := len(w.PK) + len(w.Payload) + w.Keys.size() + w.RepeatedKeyBytes + w.RemovedTextBytes
+	// The stored row is in no command or log, so a commit makes about half as many copies of it.
+	n += max(0, w.ReplacedBytes-len(w.Payload)) / 2
 	if w.Old != nil {
 		n += len(w.Old.Payload)
 	}

@@ -158,7 +158,7 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		return err
 	}
 	write.ReplacedBytes = w.replacedBytes(old, len(payload))
-	size := len(pk) + max(len(payload), write.ReplacedBytes) + writeOverhead + removed
+	size := len(pk) + len(payload) + writeOverhead + removed
 	if old.cold != nil {
 		size += len(old.cold.Payload)
 	}
