@@ -93,12 +93,12 @@ func liveKinds() []kind {
 			})
 			g.socket().change("INSERT INTO chat.notes VALUES %s, (-%d, '')", rows, g.unique())
 		}},
-		{"live results without a key", 6, 150, delivers, func(g *guest, i int) {
+		{"live results without a key", 3, 80, delivers, func(g *guest, i int) {
 			g.fill("notes")
-			for n := 0; i == 0 && n < 3; n++ {
+			for n := 0; i == 0 && n < 20; n++ {
 				g.socket().subscribe("SELECT DISTINCT CONCAT(body, '%s') AS body FROM chat.notes", g.name())
 			}
-			g.socket().change("REPLACE INTO chat.notes VALUES (1, '%s')", g.text(300_000))
+			g.socket().change("REPLACE INTO chat.notes VALUES (1, '%s')", g.text(150_000))
 		}},
 		{"live queries over long keys", 3, 60, delivers, func(g *guest, i int) {
 			g.fill("marks")

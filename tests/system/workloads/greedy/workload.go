@@ -157,8 +157,12 @@ func (r *run) try(ctx context.Context, index, phase int) error {
 		g := r.newGuest(ctx, k.name, phase, attempt)
 		began := time.Now()
 		delay, err := r.honest.watch(ctx, func() error { return g.repeat(k) })
+		exceeded := func(err error) { r.fail(index, "memory stays in use", err) }
 		if err == nil { // while the guest's sockets are open
-			err = r.heaps.check(ctx, func(err error) { r.fail(index, "memory stays in use", err) })
+			err = r.heaps.check(ctx, exceeded)
+		}
+		if err == nil && slices.Equal(k.want, delivers) { // their memory is gone by the round's end
+			err = r.heaps.checkWithoutCaches(ctx, exceeded)
 		}
 		g.closeSockets()
 		r.Logf("-- kind %d, %s: node %d, %d ms, delay %d ms, heaps %v, outcomes %v", index+1, k.name,

@@ -28,9 +28,10 @@ func (g *guest) longKeys(rows int, value string) string {
 func writeKinds() []kind {
 	return []kind{
 		// These rows stay, so that the server must start again with them if it has accepted them.
-		{"computed keys of 8 MB", 12, 40, []string{ok, "VALUE_OUT_OF_RANGE"}, func(g *guest, _ int) {
+		{"computed keys of megabytes", 60, 80, []string{ok, "VALUE_OUT_OF_RANGE"}, func(g *guest, i int) {
 			g.account = g.member
-			g.sql("INSERT INTO chat.marks VALUES (%s, 1)", g.computed(pick(g, 8_000_000, 2_000_000)))
+			size := []int{2_000_000, 2_000_000, 2_000_000, 8_000_000}[i%4] // the last needs over 24 MiB
+			g.sql("INSERT INTO chat.marks VALUES (%s, 1)", g.computed(size))
 		}},
 		{"long keys", 6, 90, succeeds, func(g *guest, i int) {
 			g.fill("marks")
