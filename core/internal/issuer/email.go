@@ -45,11 +45,16 @@ func EmailIn(claims map[string]any) EmailClaim {
 
 // RoutesElsewhere reports whether a mail server may forward an address to another domain than the
 // one that it ends in, as with a%other.test@example.com, other.test!a@example.com or a second @.
-// Whoever reads that mail would then seem to have an address at example.com. The full-width forms
-// of these signs count too, in case a server normalizes them.
+// Whoever reads that mail would then seem to have an address at example.com. A server may also
+// decode an RFC 2047 word (=?...?=) into those signs, or end a domain at a sign that no host name
+// has, as in a@other.test#.example.com. Full-width forms count too, in case it normalizes them.
 func RoutesElsewhere(address string) bool {
 	address = norm.NFKC.String(address)
-	return strings.ContainsAny(address, "%!") || strings.Count(address, "@") > 1
+	_, domain, _ := strings.Cut(address, "@")
+	return strings.ContainsAny(address, "%!") || strings.Contains(address, "=?") ||
+		strings.ContainsFunc(domain, func(r rune) bool {
+			return r != '.' && r != '-' && !unicode.In(r, unicode.Letter, unicode.Mark, unicode.Digit)
+		})
 }
 
 // Usable returns the address, or "" if it routes elsewhere or is marked as unverified. Anyone can

@@ -45,7 +45,8 @@ func checkNewEmail(email string) error {
 		return err
 	}
 	return fault.New(fault.InvalidParameter, "email address %q may be forwarded to another domain; "+
-		"use one without %% or !", fault.Excerpt(email, maxExcerpt))
+		"use one without %%, ! or =?, whose domain has only letters, digits, hyphens and dots",
+		fault.Excerpt(email, maxExcerpt))
 }
 
 // checkEmailUnused refuses the address of any account, including one that can still be restored.

@@ -12,6 +12,7 @@ func TestService_refusesAddressesThatRouteElsewhere(t *testing.T) {
 		"a%other.test@example.com", "other.test!a@example.com", `"a@other.test"@example.com`,
 		"@other.test:a@example.com", "a@other.test@example.com", "a@other.test%example.com",
 		"a\uff05other.test@example.com", "a\uff20other.test@example.com",
+		"=?utf-8?q?a=40other.test=3e=00?=@example.com", "a@other.test#.example.com", "a@other.test/.example.com",
 	} {
 		t.Run(email, func(t *testing.T) {
 			w := openWithProviders(t, "", withGuests)
@@ -46,4 +47,14 @@ func TestService_accountKeepsAnAddressThatRoutesElsewhere(t *testing.T) {
 	w.Run(root, "ALTER USER 'ana' SET EMAIL 'ana@example.com'")
 	_, err := w.useCode(nobody, email, code)
 	w.want(fault.InvalidParameter, err)
+}
+
+func TestService_acceptsUnusualAddresses(t *testing.T) {
+	t.Parallel()
+	w := openWithProviders(t, "", withGuests)
+	for user, email := range map[string]string{
+		"ana": "o'brien+a=b#c/d?@mail-1.example.com", "ben": "b@bücher.example", "cyd": "c@उदाहरण.example",
+	} {
+		w.want("", w.signUp(user, email))
+	}
 }
