@@ -37,7 +37,7 @@ func IsLoopback(host string) bool {
 	return name == "localhost" || err == nil && addr.Unmap().IsLoopback()
 }
 
-var hostName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+var hostName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
 
 // Validate returns an error for an entry of server.dev_hosts that no Host header can match.
 func Validate(entry string) error {
@@ -48,13 +48,15 @@ func Validate(entry string) error {
 	return nil
 }
 
-// Guard passes on only the requests whose Host is loopback or one of hosts, with any port.
+// Guard passes on only the requests whose Host is loopback or one of hosts, with any port and with
+// or without a final dot. Names under localhost pass too: nobody can register one (RFC 6761).
 func Guard(next http.Handler, hosts []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := nameOf(r.Host)
-		if IsLoopback(r.Host) || slices.ContainsFunc(hosts, func(entry string) bool {
-			return entry != Enable && strings.EqualFold(entry, name)
-		}) {
+		name := strings.TrimSuffix(nameOf(r.Host), ".")
+		listed := slices.ContainsFunc(hosts, func(entry string) bool {
+			return entry != Enable && strings.EqualFold(strings.TrimSuffix(entry, "."), name)
+		})
+		if listed || IsLoopback(r.Host) || strings.HasSuffix("."+name, ".localhost") {
 			next.ServeHTTP(w, r)
 			return
 		}
