@@ -16,7 +16,7 @@ import (
 // keepRestrictions returns the restored table t with the restrictions of the one that it replaces.
 func (r *restoring) keepRestrictions(t, present *ddl.Table) (*ddl.Table, error) {
 	next := new(*t)
-	var kept []string
+	var kept, returning []string
 	if restrict(next, present, present.Kind != t.Kind) {
 		kept = append(kept, "revoked rights")
 	}
@@ -33,11 +33,51 @@ func (r *restoring) keepRestrictions(t, present *ddl.Table) (*ddl.Table, error) 
 		if altered != next {
 			next, kept = altered, append(kept, "AUTHOR")
 		}
+		returning = liftedRestrictions(next, present)
 	}
 	r.noteNames("it keeps these restrictions of the replaced table", kept)
+	r.noteNames("warning: it has these restrictions of that time, which the replaced table did not "+
+		"have, so remove them again if they refuse your writes", returning)
 	r.noteNames("warning: it lacks these constraints of the replaced table, so add them again",
 		missingConstraints(next, present))
+	r.noteNames("warning: it lacks the columns of these revocations, so repeat them if a column "+
+		"has another name or is added again", lostRevocations(next, present))
 	return next, nil
+}
+
+// liftedRestrictions describes the policies, OWNERS and AUTHOR that only t has.
+func liftedRestrictions(t, present *ddl.Table) (lifted []string) {
+	for _, p := range t.Policies() {
+		sameName := func(other ddl.Policy) bool { return other.Name == p.Name }
+		if !slices.ContainsFunc(present.Policies(), sameName) {
+			lifted = append(lifted, "policy "+p.Name)
+		}
+	}
+	if t.Owners != present.Owners {
+		lifted = append(lifted, "OWNERS")
+	}
+	if t.Author != 0 && present.Author == 0 {
+		lifted = append(lifted, "AUTHOR")
+	}
+	return lifted
+}
+
+// lostRevocations describes the privileges that present revokes on columns which t lacks.
+func lostRevocations(t, present *ddl.Table) (lost []string) {
+	for i := range present.Columns {
+		c := &present.Columns[i]
+		if counterpart(c, present, t) != nil {
+			continue
+		}
+		for _, g := range ddl.Grantees() {
+			for _, p := range ddl.Privileges() {
+				if grant := present.Grant(g, p); grant.Allowed && !grant.Covers(c.ID) {
+					lost = append(lost, string(p)+" ("+c.Name+") from "+string(g))
+				}
+			}
+		}
+	}
+	return lost
 }
 
 // copyPolicies gives t the policies that present has gained or changed, and describes them.

@@ -308,6 +308,9 @@ func TestRestoreTable_keepsLaterRestrictions(t *testing.T) {
 		"a changed policy": {before: "CREATE POLICY low ON chat.wallet CHECK (credits < 1000);",
 			since:  truncate + "CREATE OR REPLACE POLICY low ON chat.wallet CHECK (credits < 10)",
 			denied: cheat, allowed: setNote},
+		"a column that the backup lacks": {since: truncate + `ALTER TABLE chat.wallet ADD COLUMN vip INT;
+			REVOKE UPDATE (vip, credits) ON chat.wallet FROM user`,
+			denied: cheat, allowed: setNote, says: "added again: UPDATE (vip) from user"},
 		"READERS": {before: "ALTER TABLE chat.wallet SET (READERS = 'users');",
 			since:  truncate + "ALTER TABLE chat.wallet SET (READERS = '')",
 			denied: "SELECT * FROM chat.bob.wallet", allowed: setNote},
@@ -330,6 +333,18 @@ func TestRestoreTable_keepsLaterRestrictions(t *testing.T) {
 			s.run(user("alice"), c.allowed)
 		})
 	}
+
+	t.Run("restrictions that were lifted", func(t *testing.T) {
+		s := start(t, t.TempDir(), engine.Options{})
+		s.schema()
+		s.run(root, create+`INSERT INTO chat.alice.wallet VALUES (1, 5, '', 'alice');
+			CREATE POLICY low ON chat.wallet CHECK (credits < 10);
+			ALTER TABLE chat.wallet SET (AUTHOR = 'who', OWNERS = 'users')`)
+		s.job("BACKUP DATABASE TO STORAGE safe")
+		s.run(root, "DROP TABLE chat.wallet; "+create)
+		s.wantJob(restore, "completed", "refuse your writes: AUTHOR, OWNERS, policy low")
+		s.wantCode(user("alice"), fault.PermissionDenied, cheat)
+	})
 
 	t.Run("a restriction that needs a new column", func(t *testing.T) {
 		s := start(t, t.TempDir(), engine.Options{})
