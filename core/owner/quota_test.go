@@ -283,11 +283,17 @@ func TestQuota_groupsOfACreator(t *testing.T) {
 	b.refused("files.quota", b.tryPut(inGroup(alice, ident.GroupID(left)), "x", noise(2, 600)))
 	b.Run(alice, fmt.Sprintf("ALTER GROUP '%s' ADD MEMBER 'bob' ROLE admin; ALTER GROUP '%[1]s' DROP MEMBER 'alice'", left))
 	b.refused("its creator's quota", insert(bob, left, 1, 6000))
-	b.Fails(alice, fault.QuotaExceeded, "CREATE GROUP")
+	b.refused("ask its admin or a dba", b.Fails(alice, fault.QuotaExceeded, "CREATE GROUP"))
 	b.wantUsageAgrees(alice, 10_000, 1000)
 
 	b.Run(alice, "DROP GROUP '"+older+"'")
 	b.must(insert(bob, left, 1, 6000))
+	// Both refusals lead alice to the group that she has left.
+	b.refused("SHOW USAGE", b.Fails(alice, fault.QuotaExceeded, "INSERT INTO a.t VALUES (1, $1)", noise(1, 6000)))
+	b.refused("SHOW USAGE", insert(bob, left, 2, 6000))
+	if usage := fmt.Sprint(b.Rows(alice, "SHOW USAGE")); !strings.Contains(usage, left) {
+		t.Errorf("SHOW USAGE lacks the group %s: %s", left, usage)
+	}
 	b.must(b.tryPut(inGroup(alice, ident.GroupID(create())), "x", noise(2, 1000)))
 	b.wantUsageAgrees(alice, 10_000, 1000)
 

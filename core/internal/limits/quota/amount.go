@@ -52,8 +52,8 @@ func exceeded(limits, used, more Amount) (excess, bool) {
 		{"limits.user.files", "files", "delete some files", used.Files, more.Files, limits.Files},
 		{"files.quota", "bytes", "delete some files, unfinished uploads or exports",
 			used.FileBytes, more.FileBytes, limits.FileBytes},
-		{"limits.user.groups", "groups", "drop a group that you created",
-			used.Groups, more.Groups, limits.Groups},
+		{"limits.user.groups", "groups", "drop a group that you created (if you have left it, ask " +
+			"its admin or a dba)", used.Groups, more.Groups, limits.Groups},
 	} {
 		if e.limit > 0 && e.more > 0 && e.more > e.limit-e.used { // a declared size can be huge
 			return e, true
@@ -62,12 +62,23 @@ func exceeded(limits, used, more Amount) (excess, bool) {
 	return excess{}, false
 }
 
+// groupsHint follows a refusal that the payer's groups may have caused.
+const groupsHint = "SHOW USAGE lists them for the creator, and their admins or a dba can delete " +
+	"their data or drop them"
+
 // creatorRefusal is refusal for a group's member. It leaves out the creator's usage, which is
 // private.
 func (e excess) creatorRefusal() error {
 	return fault.New(fault.QuotaExceeded, "the group counts against its creator's quota of %d "+
-		"%s, which has no room for %d more; %s, or ask for %s to be raised",
-		e.limit, e.unit, e.more, e.remedy, e.setting)
+		"%s, which has no room for %d more; %s, or ask for %s to be raised. The creator's other "+
+		"groups count too, even after leaving them: %s",
+		e.limit, e.unit, e.more, e.remedy, e.setting, groupsHint)
+}
+
+// payerRefusal is refusal for an owner who may also pay for groups.
+func (e excess) payerRefusal() error {
+	return fault.New(fault.QuotaExceeded, "%s. Groups count against their creator, even after "+
+		"leaving them: %s", fault.From(e.refusal()).Message, groupsHint)
 }
 
 // refusal returns the error for the client.

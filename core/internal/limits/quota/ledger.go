@@ -185,9 +185,12 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 		return Reservation{}, nil
 	}
 	payer, err := l.Payer(owner)
+	_, isGroup := owner.Group()
 	switch {
 	case err != nil:
 		return Reservation{}, err
+	case payer == owner && l.opts.Payers != nil && !isGroup:
+		return l.reserve(ctx, payer, l.opts.Limits, change, excess.payerRefusal)
 	case payer == owner:
 		return l.reserve(ctx, payer, l.opts.Limits, change, excess.refusal)
 	case l.opts.GroupHistory:
