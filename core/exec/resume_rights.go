@@ -3,6 +3,7 @@ package exec
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -18,15 +19,21 @@ import (
 //
 //   - they have been a member of the group without interruption;
 //   - each role that they have had may read each of the query's tables; and
-//   - none of those roles has been granted SELECT since.
+//   - none of those roles has been granted SELECT since. Any change of a table's definition by a
+//     release before 0.6 counts as such a grant, because those releases did not record them.
 //
 // Everybody else gets a snapshot, which shows no more than a SELECT. Policies only restrict writes,
 // and a view has its caller's rights, so neither matters here. See ADR 0130.
+
+// clockLead is how far a shard's seqs may have been ahead of the time of a schema change. It covers
+// the five seconds after a crash, and the offset between nodes.
+const clockLead = 10 * time.Second
 
 // restrictResume sets spec.MayResume. REQUIRES: asMember has been called.
 func (r *run) restrictResume(spec *live.Spec) {
 	x, member, tables := r.x, spec.Member, r.tablesWithRules(spec)
 	g, ofGroup := spec.User.Group()
+	earliest := r.grantsRecordedSince(spec)
 	switch {
 	case r.readsProfile, readsDeletedRows(spec.Query):
 		// Readers of a profile get only current rows, and the contents of deleted rows depend on
@@ -34,10 +41,13 @@ func (r *run) restrictResume(spec *live.Spec) {
 		spec.MayResume = func(clock.Seq) (bool, error) { return false, nil }
 	case !ofGroup:
 		spec.MayResume = func(cursor clock.Seq) (bool, error) {
-			return readableSince(tables, ddl.UserGrantee, cursor), nil
+			return cursor >= earliest && readableSince(tables, ddl.UserGrantee, cursor), nil
 		}
 	case member != "":
 		spec.MayResume = func(cursor clock.Seq) (bool, error) {
+			if cursor < earliest {
+				return false, nil
+			}
 			v := x.Env.DB.View()
 			defer v.Release()
 			roles, complete, err := x.groups.RolesSince(v, g, member, cursor)
@@ -46,6 +56,20 @@ func (r *run) restrictResume(spec *live.Spec) {
 			}), err
 		}
 	}
+}
+
+// grantsRecordedSince returns the seq after which SelectGranted is complete for all tables of a
+// live query, or 0 if grants don't bind the subscriber.
+func (r *run) grantsRecordedSince(spec *live.Spec) (since clock.Seq) {
+	if !access.BoundByRules(r.id, spec.User) {
+		return 0
+	}
+	for _, t := range spec.Query.Follows() {
+		if changed := t.LastUnrecordedChange(); t.PerUser() && !changed.IsZero() {
+			since = max(since, clock.SeqAt(changed.Add(clockLead)))
+		}
+	}
+	return since
 }
 
 // tablesWithRules returns the tables of a live query whose grants have ever restricted reading, or

@@ -122,6 +122,7 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 	c.Gone = append([]ident.IndexID(nil), t.Gone...)
 	c.Past = append(append([]Version(nil), t.Past...), t.present())
 	c.Version, c.Changed, c.ChangedBy = t.Version+1, o.Now, o.By
+	c.UnrecordedChange = new(t.LastUnrecordedChange())
 	if c.NextColumn == 0 {
 		for i := range c.Columns {
 			c.NextColumn = max(c.NextColumn, c.Columns[i].ID+1)

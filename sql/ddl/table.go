@@ -121,6 +121,9 @@ type Table struct {
 	// SelectGranted has a seq for each grantee whose SELECT was revoked and then granted again. No
 	// change before the last such GRANT has a higher seq. The map must not be modified.
 	SelectGranted map[Grantee]clock.Seq `json:"select_granted,omitempty"`
+	// UnrecordedChange is set by [Alter]; see [Table.LastUnrecordedChange]. Release 0.5 drops it
+	// together with SelectGranted whenever it stores the definition.
+	UnrecordedChange *time.Time `json:"unrecorded_change,omitempty"`
 	// Readers says who may read a user's current rows. It applies only to per-user tables.
 	Readers Readers `json:"readers,omitempty"`
 	// Owners says whether the rows of users, of groups or of both can be written. It applies only to

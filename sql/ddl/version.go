@@ -26,6 +26,16 @@ func (t *Table) Versions() []Version {
 	return append(append([]Version(nil), t.Past...), t.present())
 }
 
+// LastUnrecordedChange returns the time of the last change that may have been a GRANT which
+// SelectGranted lacks, because a release before 0.6 has made or forgotten it. It returns the zero
+// time if there is none.
+func (t *Table) LastUnrecordedChange() time.Time {
+	if t.UnrecordedChange != nil {
+		return *t.UnrecordedChange
+	}
+	return t.Changed
+}
+
 func (t *Table) present() Version {
 	v := Version{Number: t.Version, Columns: t.Columns, Codec: t.Codec,
 		Changed: t.Changed, ChangedBy: t.ChangedBy}
