@@ -137,7 +137,8 @@ func (c *conflation) follow(ctx context.Context, most int) (whole bool, err erro
 		if c.held != nil {
 			size += c.held.size
 		}
-		if n >= opts.ScanRows || len(c.events) >= most || size >= opts.TakeBytes {
+		if n >= opts.ScanRows || len(c.events) >= most || size >= opts.TakeBytes ||
+			c.work.hasLargeRows() {
 			return false, nil
 		}
 	}

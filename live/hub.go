@@ -23,6 +23,7 @@ type Hub struct {
 
 	computing *fair.Slots // bounds the results that are being computed
 	reading   *fair.Slots // bounds the snapshots and replays that are being read
+	largeRows *fair.Slots // see large_rows.go
 	scheduler *fair.Scheduler
 
 	mu struct {
@@ -54,6 +55,7 @@ func New(opts Options) *Hub {
 	procs := runtime.GOMAXPROCS(0)
 	h.computing = fair.NewSlots(fair.Limits{Shared: computingPerProcessor * procs, PerUser: procs})
 	h.reading = fair.NewSlots(fair.Limits{Shared: readingPerProcessor * procs, PerUser: 2 * procs})
+	h.largeRows = fair.NewSlots(fair.Limits{Shared: largeRowSlots, PerUser: 1})
 	h.scheduler = fair.NewScheduler()
 	h.mu.subs = make(map[ident.LiveID]*Subscription)
 	h.mu.owners, h.mu.asked = make(map[ident.UserID]int), make(map[ident.UserID]time.Time)

@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"errors"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -34,6 +35,9 @@ func (k *incremental) keepTotal(ctx context.Context, g *glance, since clock.Seq)
 		partials, _, err := k.keepRows(ctx, g, since, all)
 		if err == nil && len(partials) <= maxPartials {
 			return k.combine(g, partials)
+		}
+		if errors.Is(err, errLargeRow) {
+			return nil, err
 		}
 		// The partials may exceed a limit that the total does not. Any other error occurs again.
 		k.rows, k.total.unsplit = nil, true

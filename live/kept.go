@@ -62,7 +62,7 @@ func (k *kept) step(ctx context.Context, s *Subscription) error {
 		return nil
 	}
 	defer s.hub.reads.Done()
-	err := k.work(ctx, s, now)
+	err := s.withLargeRows(ctx, func() error { return k.work(ctx, s, now) })
 	if err != nil && ctx.Err() != nil {
 		k.settle(s, now, 0, true)
 	}

@@ -16,6 +16,8 @@ type job struct {
 	budget  *workBudget   // of the feed's owner
 	// unindexed has the indexes whose lookups have exceeded the budget.
 	unindexed []*valueIndex
+
+	hasLargeRows bool // see large_rows.go
 }
 
 // groupJob is what one Publish has to tell the subscriptions of one query.
@@ -97,6 +99,7 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 			feeds = append(feeds, f)
 		}
 		f.job.changes = append(f.job.changes, c)
+		f.job.hasLargeRows = f.job.hasLargeRows || isLarge(c)
 	}
 	var jobs []*job
 	for _, f := range feeds {
@@ -197,7 +200,7 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*job) (wake, over []*Subscrip
 	for _, j := range jobs {
 		for _, g := range j.groups {
 			if g.postponed {
-				wake = g.group.postponeLocked(j.changes[0].Seq, wake)
+				wake = j.postponeLocked(g.group, wake)
 			} else {
 				wake = g.deliverLocked(wake)
 			}

@@ -1,7 +1,6 @@
 package live
 
 import (
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -92,11 +91,14 @@ func (j *job) postponeAll() {
 	}
 }
 
-// postponeLocked makes the live subscriptions of g read the changes from first on from history, and
-// appends them to wake.
-func (g *group) postponeLocked(first clock.Seq, wake []*Subscription) []*Subscription {
+// postponeLocked makes the live subscriptions of g read the job's changes from history, and appends
+// them to wake.
+func (j *job) postponeLocked(g *group, wake []*Subscription) []*Subscription {
 	for g.live > 0 {
-		s, from := g.subs[0], first
+		s, from := g.subs[0], j.changes[0].Seq
+		if j.hasLargeRows {
+			s.largeRows.expected.Store(true)
+		}
 		if s.at.event != nil {
 			from = s.at.event.Seq
 		}

@@ -67,12 +67,16 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 		return nil
 	}
 	defer s.hub.reads.Done()
+	return s.failed(ctx, s.withLargeRows(ctx, func() error { return s.readInTurn(ctx, now, most) }))
+}
+
+func (s *Subscription) readInTurn(ctx context.Context, now state, most int) error {
 	slot, err := s.hub.reading.Acquire(ctx, s.claim())
 	if err != nil {
 		return err
 	}
 	defer slot.Release()
-	return s.failed(ctx, s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
+	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
 		err := s.readState(ctx, now, most, usage)
 		for _, m := range s.out {
 			switch m := m.(type) {
@@ -83,7 +87,7 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 			}
 		}
 		return err
-	}))
+	})
 }
 
 func (s *Subscription) claim() fair.Claim {

@@ -99,7 +99,8 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 		for _, e := range p.events[told:] {
 			bytes += e.size
 		}
-		if n >= opts.ScanRows || len(p.events) >= most || bytes >= opts.TakeBytes {
+		if n >= opts.ScanRows || len(p.events) >= most || bytes >= opts.TakeBytes ||
+			r.work.hasLargeRows() {
 			return nil
 		}
 	}

@@ -3,6 +3,7 @@ package live
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -181,7 +182,8 @@ func (r *keptResult) next(
 		r.memory.Transfer(s.payer)
 		r.rerun = cmp.Or(s.kept.ownRerun, r.query.Rerun)
 		err := r.refresh(ctx, s, max(most, r.most), first)
-		if err != nil && most < r.most && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) {
+		if err != nil && most < r.most && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) &&
+			!errors.Is(err, errLargeRow) {
 			// The cause may lie in the rows that another subscriber has added to the window.
 			err = r.refresh(ctx, s, most, first)
 		}

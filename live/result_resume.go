@@ -76,7 +76,9 @@ func (k *kept) rebuild(ctx context.Context, s *Subscription, cursor clock.Seq) (
 	defer g.memory.Close()
 
 	entries, err := k.rerunAt(ctx, g, cursor)
-	if err != nil {
+	if errors.Is(err, errLargeRow) {
+		return nil, err
+	} else if err != nil {
 		// The past rows may exceed a limit or fail in an expression, where the current ones don't.
 		return nil, ctx.Err()
 	}

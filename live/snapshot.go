@@ -197,7 +197,8 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		switch {
 		case err != nil:
 			return nil, err
-		case goOn && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0:
+		case goOn && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
+			!r.work.hasLargeRows():
 		default:
 			return boundAfter(rows.PK(), span.Reverse), nil
 		}

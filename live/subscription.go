@@ -95,6 +95,8 @@ type Subscription struct {
 	sight   *sight    // nil for who has all rows
 	kept    *kept     // nil for a query of rows; set once
 
+	largeRows largeRowClaim
+
 	// Guarded by shard.mu. group stays set after the end.
 	group     *group
 	slot      int // in group.subs, -1 when not there

@@ -112,6 +112,7 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 		return nil, fault.New(fault.NotFound, "the table of live query %q no longer exists", id)
 	}
 	defer r.close()
+	r.work.poller = nil
 	t := &tracer{reading: r, pk: pk, im: r.images()}
 	steps, err := t.trace(ctx, most)
 	if errors.Is(err, errSchema) {

@@ -18,6 +18,7 @@ type rowFilter = func(row []value.Value) (bool, error)
 // nothing.
 type workspace struct {
 	memory   memory.Account
+	poller   *Subscription // nil for a trace, which runs beside it
 	rowsPeak int64
 	bound    *liveshare.Expressions // nil for a cheap query
 }
@@ -26,6 +27,7 @@ type workspace struct {
 func (w *workspace) open(
 	ctx context.Context, s *Subscription, q *predicate.Query,
 ) *predicate.Query {
+	w.poller = s
 	w.memory.Open(s.hub.opts.Memory, s.payer.Whole())
 	bind := q.Sharing.Cost.Bind
 	if bind == nil {
@@ -73,8 +75,17 @@ func (w *workspace) chargeRows(first, second *row.Record) error {
 	if w == nil {
 		return nil
 	}
-	return w.memory.Raise(&w.rowsPeak, int64(payloadSize(first)+payloadSize(second)))
+	size := int64(payloadSize(first) + payloadSize(second))
+	if size > largeRowBytes && w.poller != nil {
+		if err := w.poller.admitLargeRow(); err != nil {
+			return err
+		}
+	}
+	return w.memory.Raise(&w.rowsPeak, size)
 }
+
+// hasLargeRows reports whether the read should end soon, so that others get its slot.
+func (w *workspace) hasLargeRows() bool { return w.rowsPeak > largeRowBytes }
 
 func (w *workspace) close() {
 	if w.bound != nil {

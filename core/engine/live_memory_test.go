@@ -3,6 +3,7 @@ package engine_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -95,6 +96,39 @@ func TestEngine_longNamesOfLiveResultsAreCharged(t *testing.T) {
 		t.Errorf("3 MB of names end with %T", last)
 	}
 	b.expectNoMemoryInUse()
+}
+
+// Subscribers who read the same large row wait for each other, instead of running out of memory.
+func TestEngine_liveQueriesTakeTurnsAtLargeRows(t *testing.T) {
+	t.Parallel()
+	b := liveMemoryBench(t)
+	var viewers []*viewer
+	for i := range 12 {
+		sql := fmt.Sprintf("SELECT id FROM chat.notes WHERE body NOT LIKE '%%h_h_h_h_h_h_h_h_%d%%'", i)
+		viewers = append(viewers, b.view(alice, sql+[]string{"", " LIMIT 5"}[i%2], i%2 == 1))
+		viewers[i].drain()
+	}
+	b.Run(alice, "INSERT INTO chat.notes VALUES (1, '', CONCAT(REPEAT('h', 900000), 'xx0123456789'))")
+	b.Run(alice, "INSERT INTO chat.notes VALUES (2, '', 'short')")
+	var polls sync.WaitGroup
+	for _, v := range viewers {
+		polls.Go(func() {
+			inserts := 0
+			for more := true; more; {
+				msgs, again, err := v.sub.Poll(t.Context(), 10)
+				for _, m := range msgs {
+					if _, ok := m.(live.Changed); !ok {
+						t.Errorf("%s gets %+v", v.sql, m)
+					}
+				}
+				inserts, more = inserts+len(msgs), again && err == nil
+			}
+			if inserts != 2 {
+				t.Errorf("%s gets %d rows", v.sql, inserts)
+			}
+		})
+	}
+	polls.Wait()
 }
 
 // A live query that shows short columns of long rows keeps only those.
