@@ -255,6 +255,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		MaxResultBytes:         int(s.config.Limits.ResultSize),
 		MaxOutboxBytes:         int(s.config.Live.SocketSize),
 		Total:                  db.Hub().Total(),
+		Scheduler:              db.Hub().Scheduler(),
 		Memory:                 db.MemoryBudget(),
 		SubscriptionsPerSocket: s.config.Live.SubscriptionsPerSocket,
 		WriteTimeout:           s.config.Live.WriteTimeout,

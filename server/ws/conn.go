@@ -62,8 +62,9 @@ type conn struct {
 	session   *engine.Session   // of its queries, nil before the first; the worker's
 	unknown   []wire.Unknown    // members of the message that is handled; the worker's
 	// onDisconnect is run when the client has left; the worker's.
-	onDisconnect []string
-	binds        bool // the session may have bound rows; the worker's
+	onDisconnect       []string
+	onDisconnectMemory *memory.Account // nil for short statements
+	binds              bool            // the session may have bound rows; the worker's
 
 	mu       sync.Mutex
 	changed  sync.Cond // any of the following; L is mu

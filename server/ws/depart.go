@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -17,10 +18,11 @@ import (
 
 // Bounds of what a client may have run when it leaves.
 const (
-	maxOnDisconnect      = 16
-	maxOnDisconnectBytes = 16 << 10
-	onDisconnectTime     = time.Minute // for all statements, with their retries
-	onDisconnectPause    = time.Second
+	maxOnDisconnect       = 16
+	maxOnDisconnectBytes  = 16 << 10
+	freeOnDisconnectBytes = 1 << 10
+	onDisconnectTime      = time.Minute // for all statements, with their retries
+	onDisconnectPause     = time.Second
 	// maxRetrying bounds the ended connections that wait for an outage to end. Others try once.
 	maxRetrying = 100_000
 )
@@ -28,11 +30,7 @@ const (
 // checkOnDisconnect refuses statements that could not be run when the client
 // has left: those that do more than change rows.
 func checkOnDisconnect(statements []string) error {
-	size := 0
-	for _, sql := range statements {
-		size += len(sql)
-	}
-	if len(statements) > maxOnDisconnect || size > maxOnDisconnectBytes {
+	if len(statements) > maxOnDisconnect || totalLength(statements) > maxOnDisconnectBytes {
 		return fault.New(fault.InvalidParameter,
 			"on_disconnect is limited to %d statements and %d bytes in total", maxOnDisconnect,
 			maxOnDisconnectBytes)
@@ -53,6 +51,28 @@ func checkOnDisconnect(statements []string) error {
 	return nil
 }
 
+// setOnDisconnect replaces the statements, and charges for long ones like a live query.
+func (c *conn) setOnDisconnect(who session.Identity, statements []string) error {
+	var account *memory.Account
+	if size := totalLength(statements); size > freeOnDisconnectBytes {
+		account = new(memory.Account)
+		account.OpenLive(c.srv.opts.Memory, payerOf(who))
+		if err := account.Grow(int64(size)); err != nil {
+			return err
+		}
+	}
+	c.onDisconnectMemory.Close()
+	c.onDisconnect, c.onDisconnectMemory = statements, account
+	return nil
+}
+
+func totalLength(statements []string) (n int) {
+	for _, sql := range statements {
+		n += len(sql)
+	}
+	return n
+}
+
 // depart does what a client asked for, by the rights that it has now, and lets
 // go of its transaction and its bound rows. Nothing else runs on the connection.
 func (c *conn) depart(who session.Identity) {
@@ -69,7 +89,8 @@ func (c *conn) depart(who session.Identity) {
 			log.Debug("the error of on_disconnect", "error", err) // which may quote a row
 		}
 	}
-	c.onDisconnect = nil
+	c.onDisconnectMemory.Close()
+	c.onDisconnect, c.onDisconnectMemory = nil, nil
 	if c.session == nil {
 		return
 	}

@@ -60,6 +60,10 @@ func (c *conn) logFailure(requestID string, err error) {
 // read decodes a message of a client that wire.DecodeStrict has read, and notes the
 // members that it does not know: the answer tells of them.
 func (c *conn) read(msg []byte, m any) error {
+	defer c.takeTurn(msg)()
+	if err := c.chargeMessage(msg); err != nil {
+		return err
+	}
 	err := wire.Decode(msg, m)
 	if err == nil {
 		c.unknown = wire.FindUnknown(msg, m)
@@ -72,7 +76,9 @@ func (c *conn) read(msg []byte, m any) error {
 // goes on.
 func (c *conn) handle(msg []byte) (id string, err error) {
 	var env wire.Envelope
-	if err := wire.DecodeStrict(msg, &env); err != nil {
+	endTurn := c.takeTurn(msg)
+	err = wire.DecodeStrict(msg, &env)
+	if endTurn(); err != nil {
 		return "", err
 	}
 	switch env.Type {
@@ -149,7 +155,7 @@ func (c *conn) authenticate(msg []byte) error {
 			c.depart(before)
 		}
 		if m.OnDisconnect != nil {
-			c.onDisconnect = m.OnDisconnect
+			err = c.setOnDisconnect(id, m.OnDisconnect)
 		}
 		c.mu.Lock()
 		c.dialect = announced(&m, c.dialect)
@@ -293,7 +299,10 @@ func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 func (c *conn) query(who session.Identity, msg []byte) error {
 	start := time.Now()
 	var m wire.Query
-	if err := c.read(msg, &m); err != nil {
+	err := c.read(msg, &m)
+	if fault.Is(err, fault.RateLimitExceeded) { // the client waits for a result with the query's id
+		m.ID, _ = idsOf(msg)
+	} else if err != nil {
 		return err
 	}
 	if len(m.ID) > maxIDBytes {
@@ -308,7 +317,6 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 		enc.ForPublic()
 	}
 	enc.Charge(c.srv.opts.Memory, payerOf(who))
-	err := c.chargeMessage(who, msg)
 	if err == nil {
 		err = replica.NotForwarded(c.execute(c.ctx, who, &m, enc))
 	}

@@ -1,9 +1,12 @@
 package ws
 
 import (
+	"encoding/json"
+
 	"github.com/gobwas/ws"
 
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
 )
@@ -47,15 +50,63 @@ func (c *conn) lastIdentity() session.Identity {
 	return c.id
 }
 
-// chargeMessage charges for the message that is handled, and for its decoded parameters.
-func (c *conn) chargeMessage(who session.Identity, msg []byte) error {
+// chargeMessage charges for the message that is handled, before its values are decoded.
+func (c *conn) chargeMessage(msg []byte) error {
 	if len(msg) <= smallMessage {
 		return nil
 	}
 	if c.handling == nil {
-		c.handling = c.openAccount(who)
+		c.handling = c.openAccount(c.lastIdentity())
 	}
-	return c.handling.Resize(int64(len(msg)) + sqljson.DecodedSize(msg))
+	return c.handling.Resize(int64(len(msg)) + max(sqljson.DecodedSize(msg), treeSize(msg)))
+}
+
+// treeSize estimates the memory of a message that is decoded into slices and maps at every depth.
+func treeSize(msg []byte) int64 {
+	const elementBytes, memberBytes = 64, 320
+	size := 2 * len(msg)
+	for i := 0; i < len(msg); i++ {
+		switch msg[i] {
+		case ',', '[', '{':
+			size += elementBytes
+		case ':':
+			size += memberBytes
+		case '"':
+			for i++; i < len(msg) && msg[i] != '"'; i++ {
+				if msg[i] == '\\' {
+					i++
+				}
+			}
+		}
+	}
+	return int64(size)
+}
+
+// takeTurn waits for the user's turn if a message is large, because decoding does not yield. The
+// caller must call the result when it has decoded the message.
+func (c *conn) takeTurn(msg []byte) (end func()) {
+	if len(msg) <= memory.Allowance || c.srv.opts.Scheduler == nil {
+		return func() {}
+	}
+	who, task := c.lastIdentity(), new(fair.Task)
+	task.Init(c.srv.opts.Scheduler, who.Caller, who.Role)
+	task.TakeTurn(c.ctx)
+	return task.Pause
+}
+
+// idsOf returns the id of a query message and that of a subscribe message, without decoding their
+// other values. Each is "" if it is missing or invalid.
+func idsOf(msg []byte) (query, subscription string) {
+	var m struct {
+		ID           string `json:"id"`
+		Subscription struct {
+			ID string `json:"id"`
+		} `json:"subscription"`
+	}
+	if json.Unmarshal(msg, &m) != nil || max(len(m.ID), len(m.Subscription.ID)) > maxIDBytes {
+		return "", ""
+	}
+	return m.ID, m.Subscription.ID
 }
 
 // sendResult is send for the answer to a query. The outbox's copy of a large answer stays charged

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
 // A message that is far larger than its rows ends the subscription before it is encoded.
@@ -49,6 +51,49 @@ func TestLive_EncodingsAreCharged(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Short parameters take far more memory than their text, at any depth.
+func TestSocket_ParametersAreChargedBeforeDecoding(t *testing.T) {
+	t.Parallel()
+	s := withMessages(t, "KALAMDB_LIMITS_USER_MEMORY=4MiB")
+	c := login(t, s, "alice")
+	list := "1" + strings.Repeat(",1", 100_000)
+	for _, params := range []string{list, "[" + list + "]", "[[[[" + list + "]]]]"} {
+		c.send(`{"type":"subscribe","subscription":{"id":"a","sql":"SELECT $1 FROM chat.messages","params":[%s]}}`, params)
+		if m := c.expectError("RATE_LIMIT_EXCEEDED"); m.text("subscription_id") != "a" {
+			t.Errorf("the refusal of a subscription is %v", m)
+		}
+		c.send(`{"type":"query","id":"q","sql":"SELECT $1 IS NULL","params":[%s]}`, params)
+		if m := c.expect(wire.TypeResult); m.text("id") != "q" || !strings.Contains(fmt.Sprint(m), "RATE_LIMIT_EXCEEDED") {
+			t.Errorf("the refusal of a query is %.200v", m)
+		}
+	}
+}
+
+func TestSocket_OnDisconnectIsCharged(t *testing.T) {
+	t.Parallel()
+	s := withMessages(t, "KALAMDB_LIMITS_USER_LIVE_MEMORY=1MiB")
+	long := "DELETE FROM chat.messages WHERE body = '" + strings.Repeat("x", 16_000) + "'"
+	admitted := func() (*client, bool) {
+		c := dial(t, s, nil)
+		c.send(`{"type":"authenticate","method":"jwt","token":%q,"on_disconnect":[%q]}`, servertest.Token("alice", time.Hour), long)
+		return c, c.recv().text("type") == string(wire.TypeAuthSuccess)
+	}
+	var open []*client
+	for c, ok := admitted(); ok; c, ok = admitted() {
+		if open = append(open, c); len(open) == 70 {
+			t.Fatal("70 sockets hold 16 KB each")
+		}
+	}
+	if len(open) < 30 {
+		t.Fatalf("only %d sockets were admitted", len(open))
+	}
+	open[0].conn.Close()
+	servertest.Eventually(t, "another socket is admitted", func() bool {
+		_, ok := admitted()
+		return ok
+	})
 }
 
 func TestLive_RequestsAreCharged(t *testing.T) {

@@ -51,6 +51,8 @@ type Options struct {
 	Logger  *slog.Logger // nil discards
 	// Connections limits the sockets of each user; nil for no limit.
 	Connections *connlimit.Listener
+	// Scheduler makes users take turns at decoding large messages. It may be nil.
+	Scheduler *fair.Scheduler
 
 	// PublicClients has who logs in by headers be told as the clients of the public
 	// KalamDB expect it, unless an authenticate message asks for something else.

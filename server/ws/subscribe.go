@@ -18,7 +18,10 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return "", nil
 	}
 	var m wire.Subscribe
-	if err := c.read(msg, &m); err != nil {
+	if err := c.read(msg, &m); fault.Is(err, fault.RateLimitExceeded) {
+		_, id := idsOf(msg)
+		return id, err
+	} else if err != nil {
 		return "", err
 	}
 	asked := &m.Subscription
@@ -31,9 +34,6 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return "", wire.Missing(fault.InvalidParameter, "subscription.id", c.unknown)
 	case asked.SQL == "":
 		return asked.ID, wire.Missing(fault.EmptySQL, "subscription.sql", c.unknown)
-	}
-	if err := c.chargeMessage(who, msg); err != nil {
-		return asked.ID, err
 	}
 	group, err := caller.NamedGroup(asked.Group)
 	if err != nil {
