@@ -19,8 +19,9 @@ import (
 )
 
 // A request may start while the used and reserved tokens are below each limit. It reserves as many
-// as it can use, so only the last request goes beyond a limit. A request whose input alone exceeds
-// a whole limit never starts. See docs/adr/0123-model-tokens.md.
+// as it can use, so only the last request goes beyond a limit, but never more than its payer's
+// whole limit. A request whose input alone exceeds a whole limit never starts. See
+// docs/adr/0123-model-tokens.md.
 
 const (
 	bytesPerToken = 4 // for estimates; a reservation assumes 1
@@ -155,13 +156,17 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 ) {
 	s, charged := h.service, h.charged
 	h.charged = 0
-	var total int64
-	for _, e := range payers {
-		total += e.Tokens
-	}
+	var total, reserved int64
 	entries := slices.Clone(payers)
+	for i := range entries {
+		e := &entries[i]
+		if total += e.Tokens; e.Limit > 0 { // else one request could hold several users' part of the cap
+			e.Tokens = min(e.Tokens, e.Limit)
+		}
+		reserved += e.Tokens
+	}
 	if h.DailyTokens > 0 {
-		entries = append(entries, h.capEntry(total))
+		entries = append(entries, h.capEntry(reserved))
 	}
 	id, now, errs := rand.Text()[:13], s.deps.Now(), make([]error, len(entries))
 	var posts sync.WaitGroup
@@ -192,10 +197,14 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 	return func(u modelapi.Usage) {
 		s.countTokens(u)
 		var before int64
-		for _, e := range entries { // the cap's entry has all Tokens, and so gets the whole usage
-			part := func(n int64) int64 { return n*(before+e.Tokens)/total - n*before/total }
+		for i, e := range entries {
+			share := total // the cap gets the whole usage
+			if i < len(payers) {
+				share = payers[i].Tokens
+			}
+			part := func(n int64) int64 { return n*(before+share)/total - n*before/total }
 			*e.Spent = spending{1, part(u.InputTokens), part(u.OutputTokens)}
-			before += e.Tokens
+			before += share
 		}
 		s.settle(entries, settleTime)
 	}, nil

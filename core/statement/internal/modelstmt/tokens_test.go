@@ -169,8 +169,8 @@ func TestModelTokens_stoppedBurstTakesOneUsersLimit(t *testing.T) {
 		})
 	}
 	for len(sentOrRefused) < burst { // without a pause, to see reservations that are taken back
-		if n, err := f.host.Models.TokensToday(ctx, "mini"); err != nil || n > 4002 {
-			t.Errorf("the cap has %d tokens, more than one reservation (%v)", n, err)
+		if n, err := f.host.Models.TokensToday(ctx, "mini"); err != nil || n > 1000 {
+			t.Errorf("the cap has %d tokens, more than the user's limit (%v)", n, err)
 			break
 		}
 	}
