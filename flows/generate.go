@@ -90,7 +90,7 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 	err error,
 ) (record, error) {
 	t, r := g.stream, g.run
-	if detail.IsModelLimit(err) { // the user would wait for minutes
+	if detail.ReasonOf(err) == detail.ModelCallLimit { // the user would wait for minutes
 		err = permanent(err)
 	}
 	switch {

@@ -24,13 +24,8 @@ type assistant struct {
 // openAssistant starts an assistant. wrap, which may be nil, changes the services for flows.
 func openAssistant(t *testing.T, callsPerHour int, wrap func(*engine.Host)) *assistant {
 	t.Helper()
-	return openAssistantWith(t, engine.ModelOptions{CallsPerHour: callsPerHour}, wrap)
-}
-
-func openAssistantWith(t *testing.T, models engine.ModelOptions, wrap func(*engine.Host)) *assistant {
-	t.Helper()
 	a := &assistant{provider: modeltest.Start(t)}
-	models.Hosts = []string{a.provider.Host}
+	models := engine.ModelOptions{Hosts: []string{a.provider.Host}, CallsPerHour: callsPerHour}
 	a.shop = openShopOn(t, engine.Options{Models: models}, func(h *engine.Host) {
 		if a.host = *h; wrap != nil {
 			wrap(h)

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 )
 
@@ -46,21 +45,4 @@ func TestGenerate_inputOverTheWholeCap(t *testing.T) {
 	if n := len(a.provider.Requests()); n != 1 {
 		t.Errorf("the provider got %d requests, want 1", n)
 	}
-}
-
-func TestGenerate_reasonNamesTheUsersOwnLimit(t *testing.T) {
-	t.Parallel()
-	a := openAssistantWith(t, engine.ModelOptions{TokensPerDay: 15}, nil)
-	alice, bob := user("alice"), user("bob")
-	a.run(root, "ALTER TABLE shop.asks ADD COLUMN parts JSON")
-	a.run(root, strings.Replace(answerFlow(theQuestion+" INTO asks.answer PARTS parts WHERE id = NEW.id ON ERROR CONTINUE"),
-		"error_code", "error_code, STEP.a.error_reason", 1))
-	a.provider.Script(says("first"))
-	a.run(alice, askSQL(1))
-	a.answers(alice, 1, "first|stop 10 5 0")
-	a.run(alice, askSQL(2))
-	a.answers(alice, 2, "|error 0 0 0 RATE_LIMIT_EXCEEDED model_user_tokens")
-	a.run(root, "ALTER MODEL chat SET (daily_tokens = 15)")
-	a.run(bob, askSQL(1))
-	a.answers(bob, 1, "|error 0 0 0 RATE_LIMIT_EXCEEDED model_calls")
 }

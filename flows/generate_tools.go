@@ -146,7 +146,7 @@ func (g *generation) callProcedure(ctx context.Context, tool ast.ProcedureRef,
 // isRefusal reports whether an error of a CALL is its outcome, and not a failure of the server.
 func isRefusal(err error) bool {
 	code := fault.CodeOf(err)
-	return detail.IsModelLimit(err) ||
+	return detail.ReasonOf(err) == detail.ModelCallLimit ||
 		!code.Info().Retryable && code != fault.Internal && code != fault.Corruption
 }
 

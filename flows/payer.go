@@ -132,5 +132,5 @@ func isAlias(id ident.UserID) bool {
 // Retries would hold up the runs that other users have caused for that owner.
 func (r *run) wouldBlockOthers(err error) bool {
 	payer := r.payerID()
-	return detail.IsModelLimit(err) && payer != "" && payer != r.Event.Owner
+	return detail.ReasonOf(err) == detail.ModelCallLimit && payer != "" && payer != r.Event.Owner
 }

@@ -24,9 +24,6 @@ const (
 	Syntax         Reason = "syntax"        // the grammar rejects the statement
 	PipesOnText    Reason = "pipes_on_text" // a || seems meant to join text
 
-	// ModelUserTokens is ModelCallLimit for a user whose tokens are used up until midnight UTC.
-	ModelUserTokens Reason = "model_user_tokens"
-
 	// A model's provider has refused a request. Flows read these as the error_reason of GENERATE.
 	ModelContextFull   Reason = "model_context_full"
 	ModelContentFilter Reason = "model_content_filter"
@@ -53,12 +50,6 @@ func WithReason(e *fault.Error, reason Reason) *fault.Error {
 func ReasonOf(err error) Reason {
 	c, _ := errors.AsType[carrier](err)
 	return c.reason
-}
-
-// IsModelLimit reports whether a limit of calls or tokens has refused a model call.
-func IsModelLimit(err error) bool {
-	reason := ReasonOf(err)
-	return reason == ModelCallLimit || reason == ModelUserTokens
 }
 
 // Encode is wire.ErrorOf for another node: it includes the details.

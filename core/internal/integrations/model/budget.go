@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -108,7 +107,7 @@ func (b *budgets) charge(ctx context.Context, c charge) error {
 	if err != nil || wait == 0 {
 		return err
 	}
-	return limitError(detail.ModelCallLimit, "too many model calls (limits.user.model_calls)", wait)
+	return limitError("too many model calls (limits.user.model_calls)", wait)
 }
 
 // askLeader runs f on the leader of an owner's shard, and returns what it has emitted.

@@ -132,21 +132,16 @@ func (h *Handle) refusal(owner ident.UserID, wait time.Duration) error {
 	}
 	h.service.limited.Add(1)
 	if strings.HasPrefix(string(owner), capPrefix) {
-		return limitError(detail.ModelCallLimit,
-			"model "+h.Name+" has no tokens left for today (daily_tokens)", wait)
+		return limitError("model "+h.Name+" has no tokens left for today (daily_tokens)", wait)
 	}
-	const message = "too many model tokens today (limits.user.model_tokens)"
-	if wait == busyWait { // running requests may still give tokens back
-		return limitError(detail.ModelCallLimit, message, wait)
-	}
-	return limitError(detail.ModelUserTokens, message, wait)
+	return limitError("too many model tokens today (limits.user.model_tokens)", wait)
 }
 
-func limitError(reason detail.Reason, message string, wait time.Duration) error {
+func limitError(message string, wait time.Duration) error {
 	err := fault.New(fault.RateLimitExceeded, "%s; try again in %s", message,
 		max(wait.Round(time.Second), time.Second))
 	err.RetryAfter = wait
-	return detail.WithReason(err, reason)
+	return detail.WithReason(err, detail.ModelCallLimit)
 }
 
 // reserve stores the reservations of one request, for its payers and the model's cap. The caller

@@ -57,9 +57,9 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
 
 // Daily limits start again at midnight UTC.
 const renewal = new Date(new Date().setUTCHours(24, 0, 0, 0)).toLocaleTimeString([], { timeStyle: "short" });
+const capped = `Your account or the assistant has reached its usage limit. Daily limits start again at ${renewal}.`;
 
 const problems: Record<string, string> = {
-  model_user_tokens: `You have used your allowance for the day, even if you have credits left. It renews at ${renewal}.`,
   model_context_full: "This is too long for the model. Try a shorter question or a smaller file.",
   model_content_filter: "The provider’s content filter refused this. Try other words, or a new chat.",
   model_file: "The model can’t read this file. Ask again without it.",
@@ -73,7 +73,7 @@ function Outcome({ state, problem, answer, cost }: TurnRow) {
   if (state !== "failed" && state !== "capped") return null;
   return (
     <p className="problem">
-      {problems[problem ?? ""] ?? (state === "capped" ? "The assistant has reached its usage limit. Please try again later." : "The answer failed.")}
+      {state === "capped" ? capped : problems[problem ?? ""] ?? "The answer failed."}
       {cost === 0 && " You got your credits back."}
       {import.meta.env.DEV && (state === "capped" ? " See daily_tokens in schema.sql, and model_tokens in kalamdb.toml." : " The server’s log has the reason.")}
     </p>
