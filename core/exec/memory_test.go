@@ -195,7 +195,7 @@ func TestMemory_liveQueries(t *testing.T) {
 		"SELECT DISTINCT id, CONCAT(content, '%d') AS c FROM chat.messages",
 		"SELECT * FROM chat.messages WHERE id > -%d ORDER BY id LIMIT 100",
 		"SELECT content, COUNT(*) FROM chat.messages WHERE id > -%d GROUP BY content",
-		"SELECT id FROM chat.messages WHERE id > -%d AND content <> '" + strings.Repeat("y", 60_000) + "'",
+		"SELECT id FROM chat.messages WHERE id > -%d AND content <> '" + strings.Repeat("y", 300_000) + "'",
 	} {
 		var open []*live.Subscription
 		var err error
