@@ -37,7 +37,7 @@ func writeKinds() []kind {
 			g.fill("marks")
 			g.sql("INSERT INTO chat.marks VALUES %s", g.longKeys(120, "1"))
 			if i%3 == 2 {
-				g.sql(pick(g, "UPDATE chat.marks SET n = n + 1 WHERE n = 1 LIMIT 100",
+				g.sql("%s", pick(g, "UPDATE chat.marks SET n = n + 1 WHERE n = 1 LIMIT 100",
 					"DELETE FROM chat.marks LIMIT 100", "SELECT COUNT(*) FROM chat.marks"))
 			}
 		}},
