@@ -203,7 +203,7 @@ func newServer(
 	}
 	s.requests, s.cutRequests = context.WithCancel(life)
 	other := &http.Server{
-		Handler: checkingHosts(s.api, &c.Server, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
+		Handler: checkingHosts(s.api, c, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout: c.Server.IdleTimeout, MaxHeaderBytes: int(c.Limits.HeaderSize),
 		BaseContext: func(net.Listener) context.Context { return s.requests },
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),

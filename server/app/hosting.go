@@ -49,8 +49,8 @@ func listenHTTP(ctx context.Context, c *config.Config) (net.Listener, error) {
 
 // checkingHosts protects a development server from DNS rebinding. One with --dev that listens on
 // the network, as in a container, is meant to be called by other names.
-func checkingHosts(api http.Handler, c *config.Server, dev bool) http.Handler {
-	if dev && devhost.IsLoopback(c.Host) || slices.Contains(c.DevHosts, devhost.Enable) {
+func checkingHosts(api http.Handler, c *config.Config, dev bool) http.Handler {
+	if dev && devhost.IsLoopback(c.Server.Host) || slices.Contains(c.DevHosts, devhost.Enable) {
 		return devhost.Guard(api, c.DevHosts)
 	}
 	return api

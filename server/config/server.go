@@ -10,7 +10,6 @@ type Server struct {
 	IdleTimeout     time.Duration
 	PublicDir       string // absolute after Load, "" for none
 	Drill           bool
-	DevHosts        []string
 }
 
 // API is the shape of answers.
@@ -45,7 +44,7 @@ var serverSettings = []Setting{
 		Doc: "Host names and addresses besides loopback for which kalam dev accepts requests, as does " +
 			"--dev while server.host is loopback. An address of this machine also makes kalam dev " +
 			"listen on the network. Other servers accept any host, unless the list includes loopback.",
-		field: func(c *Config) any { return &c.Server.DevHosts }},
+		field: func(c *Config) any { return &c.DevHosts }},
 	{Section: "server", Key: "drill", Default: "false",
 		Doc: "Whether this server is a rehearsal. It then sends no HTTP call, mail or push, and only " +
 			"reads the storages outside its data directory. With the memory engine, it replaces " +

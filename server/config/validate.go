@@ -130,7 +130,7 @@ func (l *Loaded) validate(in Input) error {
 		return fault.New(fault.InvalidParameter, "%sserver.trusted_proxies: %v; use an IP "+
 			"address or a network such as 10.0.0.0/8", l.where("server.trusted_proxies"), err)
 	}
-	for _, host := range c.Server.DevHosts {
+	for _, host := range c.DevHosts {
 		if err := devhost.Validate(host); err != nil {
 			return fault.New(fault.InvalidParameter, "%sserver.dev_hosts: %v",
 				l.where("server.dev_hosts"), err)
