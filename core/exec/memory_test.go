@@ -3,6 +3,7 @@ package exec_test
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -219,6 +220,34 @@ func TestMemory_liveQueries(t *testing.T) {
 	}
 	f.Close()
 	f.wantEmpty("the shutdown")
+}
+
+func TestMemory_namedArguments(t *testing.T) {
+	// Not in parallel with other tests, since it counts the allocations of the process.
+	f := memoryFixture{enginetest.New(t, "", engine.Options{Storage: engine.Memory, MemoryLimits: engine.MemoryLimits{User: 16 << 20}})}
+	f.Chat()
+	f.Run(enginetest.Root, "CREATE PROCEDURE chat.p(j JSON, n INT, e EMBEDDING(2)) DO (SELECT n); GRANT EXECUTE ON PROCEDURE chat.p TO user")
+	call := func(members string) error {
+		_, err := f.DB.Query(t.Context(), enginetest.Alice, "CALL chat.p USING ($1)", "{"+members+"}")
+		return err
+	}
+	list := "[" + strings.Repeat("1,", 500_000) + "1]"
+	for members, want := range map[string]fault.Code{
+		`"j":` + list + `,"n":1,"e":[1,2]`:   "",
+		`"j":null,"n":` + list + `,"e":null`: fault.TypeMismatch,
+		`"j":null,"n":1,"e":` + list:         fault.TypeMismatch,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		err := call(members)
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; fault.CodeOf(err) != want || allocated > 30<<20 {
+			t.Errorf("%.20s allocates %d MiB, and gives %v", members, allocated>>20, err)
+		}
+	}
+	err := call(`"j":[` + strings.Repeat(`{"a":1},`, 200_000) + `1],"n":1,"e":null`)
+	f.wantRefusal(err, fault.RateLimitExceeded, "limits.user.memory", "200,000 keys")
+	f.wantEmpty("the calls")
 }
 
 func TestMemory_liveExtremes(t *testing.T) {

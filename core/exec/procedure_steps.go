@@ -167,7 +167,12 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 func (c *invocation) bindArgs(args []argument) error {
 	params := c.procedure.Params
 	if len(args) == 1 && args[0].isObject {
+		size := procedure.DecodingSize(args[0].Value)
+		if err := c.caller.memory.Grow(size); err != nil {
+			return err
+		}
 		members, err := c.procedure.NamedArguments(args[0].Value)
+		c.caller.memory.Shrink(size)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
+// DecodingSize estimates the memory that NamedArguments needs for an object.
+func DecodingSize(object value.Value) int64 {
+	const copies, keyBytes = 4, 100
+	return int64(copies*len(object.Str()) + keyBytes*strings.Count(object.Str(), ":"))
+}
+
 // NamedArguments returns the members of a JSON object in the order of the parameters. Strings are
 // returned as text, and still have to be converted to their parameters' types.
 func (p *Program) NamedArguments(object value.Value) ([]value.Value, error) {
@@ -77,28 +83,36 @@ func (p *Program) ConvertArgument(i int, v value.Value, fromJSON bool) (value.Va
 // argumentOf converts a member of a JSON object. It is stricter than an assignment in SQL, which
 // would round 1.5 for an INT and take the string "1" as the JSON number 1.
 func argumentOf(param *ast.ProcedureParam, raw json.RawMessage) (v value.Value, err error) {
-	var decoded any
-	if err := wire.Decode(raw, &decoded); err != nil || decoded == nil {
-		return value.NullValue, err
-	}
 	kind := param.Type.Kind
-	if kind == value.JSON {
+	switch {
+	case raw[0] == 'n':
+		return value.NullValue, nil
+	case kind == value.JSON:
 		return value.Infer(raw)
 	}
-	sent, fits := "an object", false
-	switch decoded.(type) {
-	case string:
+	// The first byte decides, since a decoded array or object takes many times its text.
+	sent, fits := "a number", kind >= value.Int8 && kind <= value.Decimal
+	switch raw[0] {
+	case '"':
 		sent, fits = "a string", kind != value.Bool
-	case bool:
+	case 't', 'f':
 		sent, fits = "a boolean", kind == value.Bool
-	case json.Number:
-		sent, fits = "a number", kind >= value.Int8 && kind <= value.Decimal
-	case []any:
+	case '[':
 		sent, fits = "an array", kind == value.Embedding
+	case '{':
+		sent, fits = "an object", false
 	}
 	if !fits {
 		return v, fault.New(fault.TypeMismatch, "argument %s is %s, but the parameter has the type %s",
 			param.Name, sent, param.TypeText)
+	}
+	if raw[0] == '[' && bytes.Count(raw, []byte(",")) >= value.MaxEmbedding {
+		return v, fault.New(fault.TypeMismatch, "argument %s has more than %d numbers", param.Name,
+			value.MaxEmbedding)
+	}
+	var decoded any
+	if err := wire.Decode(raw, &decoded); err != nil {
+		return v, err
 	}
 	if v, err = value.Infer(decoded); err == nil && v.Kind() != value.Text {
 		v, err = value.Convert(kind, v)
