@@ -19,7 +19,7 @@ import (
 
 const (
 	largeRowBytes = 128 << 10
-	largeRowSlots = 4
+	largeRowSlots = 3
 )
 
 // errLargeRow stops a read that needs a slot for large rows.

@@ -19,6 +19,7 @@ type rowFilter = func(row []value.Value) (bool, error)
 type workspace struct {
 	memory   memory.Account
 	poller   *Subscription // nil for a trace, which runs beside it
+	largest  int64         // of the records that were decoded together
 	rowsPeak int64
 	bound    *liveshare.Expressions // nil for a cheap query
 }
@@ -81,11 +82,12 @@ func (w *workspace) chargeRows(first, second *row.Record) error {
 			return err
 		}
 	}
-	return w.memory.Raise(&w.rowsPeak, size)
+	w.largest = max(w.largest, size)
+	return w.memory.Raise(&w.rowsPeak, 2*size) // the records, and their decoded copies
 }
 
 // hasLargeRows reports whether the read should end soon, so that others get its slot.
-func (w *workspace) hasLargeRows() bool { return w.rowsPeak > largeRowBytes }
+func (w *workspace) hasLargeRows() bool { return w.largest > largeRowBytes }
 
 func (w *workspace) close() {
 	if w.bound != nil {
