@@ -28,7 +28,7 @@ func smallLog(h *engine.Host) {
 // A primary key that is too large for the log does not stop the topic.
 func TestFeed_largeKey(t *testing.T) {
 	t.Parallel()
-	b := newBench(t, topics.Options{})
+	b := newBench(t, topics.Options{}, func(o *engine.Options) { o.Limits.KeyBytes = 1 << 20 })
 	b.run(root, "DROP TABLE chat.messages; CREATE TABLE chat.messages (id TEXT PRIMARY KEY)")
 	var n *topics.Service
 	n = b.node(func(h *engine.Host) {
