@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -113,7 +114,8 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 
 // failsForGood reports whether an error of a step would make its run a dead letter now.
 func (t *stream) failsForGood(r *run, err error) bool {
-	if errors.Is(err, errSuspended) || errors.Is(err, errPaused) || errors.As(err, new(errWait)) {
+	if errors.Is(err, errSuspended) || errors.Is(err, errPaused) || errors.As(err, new(errWait)) ||
+		migrationlock.Refused(err) {
 		return false
 	}
 	if fault.Is(err, fault.PermissionDenied) || fault.Is(err, fault.TableNotFound) {

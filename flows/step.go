@@ -47,6 +47,9 @@ func (t *stream) steps(r *run) (err error) {
 		if err := t.checkPaused(r); err != nil {
 			return err
 		}
+		if err := t.checkUnlocked(r); err != nil {
+			return err
+		}
 		if _, err := t.authorize(r); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -104,8 +105,14 @@ func (t *stream) finish(r *run) bool {
 		t.mu.Lock()
 		r.State, r.place = Running, place
 		t.mu.Unlock()
+		locksChanged := t.Catalog.Snapshot().MigrationLocksChanged()
 		err := t.attempt(r)
 		r.place.release() // a call may have exchanged it; see awaitTurn
+		if migrationlock.Refused(err) {
+			if err = t.awaitUnlock(r.ctx, r, locksChanged); err == nil {
+				continue
+			}
+		}
 		held, err := t.holdIfSuspended(r, err)
 		if t.ctx.Err() != nil {
 			return false

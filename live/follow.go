@@ -22,7 +22,7 @@ func (s *Subscription) follow(old *Subscription, q *predicate.Query) bool {
 	}
 	cursor := known.Cursor
 	s.known = Known{Version: known.Version, Cursor: cursor}
-	s.out = []Message{Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.Version}}
+	s.out = []Message{schemaOf(q)}
 	switch {
 	case cursor != 0 && sameBase(before, q):
 		if old.sight != nil {
@@ -121,9 +121,10 @@ func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
 		return false
 	}
 	s.known = *k
-	changed := k.Version != q.Table.Version || q.Views != nil // k has no versions of views
+	// k has no versions of views.
+	changed := k.Version != q.Table.DefinitionVersion() || q.Views != nil
 	if changed {
-		s.out = []Message{Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.Version}}
+		s.out = []Message{schemaOf(q)}
 	}
 	switch {
 	case changed && (k.Cursor != 0 || k.Part):
@@ -136,6 +137,10 @@ func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
 		s.opts.From, s.quiet, s.state = &k.Cursor, true, resuming
 	}
 	return true
+}
+
+func schemaOf(q *predicate.Query) Schema {
+	return Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.DefinitionVersion()}
 }
 
 // beginAgain has s begin with a snapshot, whatever its subscriber knows.

@@ -31,11 +31,10 @@ func decodeRow(
 	if t.Bare != nil {
 		t = t.Bare
 	}
-	if r.Schema > t.Version {
-		return nil, errSchema
-	}
 	reader, err := source.Reader(t, r.Schema)
-	if err != nil {
+	if err != nil && r.Schema > t.Version {
+		return nil, errSchema
+	} else if err != nil {
 		return nil, err
 	}
 	n := len(t.Columns) + 1

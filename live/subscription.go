@@ -137,8 +137,9 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		return s
 	}
 	s.out = []Message{Ack{
-		Columns: spec.Query.Columns, Key: spec.Query.Key, SchemaVersion: spec.Query.Table.Version,
-		BatchSize: spec.Options.BatchSize, Warnings: warnings(spec.Query),
+		Columns: spec.Query.Columns, Key: spec.Query.Key,
+		SchemaVersion: spec.Query.Table.DefinitionVersion(),
+		BatchSize:     spec.Options.BatchSize, Warnings: warnings(spec.Query),
 	}}
 	if predatesViews(spec.Options.From, spec.Query) {
 		s.beginAgain(RowsChanged)

@@ -96,7 +96,7 @@ func (r *rewrite) loadLimits() (err error) {
 	if r.trimmed, err = r.table.Trimmed(r.view); err != nil {
 		return err
 	}
-	if r.unsaved = clock.MaxSeq; r.tier.Unsaved != nil && !r.which.Urgent && len(r.def.Past) > 0 {
+	if r.unsaved = clock.MaxSeq; r.tier.Unsaved != nil && !r.which.Urgent && r.def.Version > 1 {
 		r.unsaved, err = r.tier.Unsaved(r.def)
 	}
 	return err

@@ -198,14 +198,11 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	return answerOf(planned, 0, 0), tx.rememberInsertID(st)
 }
 
-// checkSameRules refuses to change a pending row again after its table's rules may have changed.
-// The merged write would have the new schema version, so the commit would no longer notice that
-// the first write was checked under the old rules.
+// checkSameRules refuses to change a pending row again after its table was altered or locked. The
+// merged write would have the new schema version, so the commit would no longer notice that the
+// first write was checked under the old rules, or was missed by a migration's fill.
 func (tx *Transaction) checkSameRules(st *Statement) error {
 	for one := range st.Planned.Writes.All() {
-		if one.Table.Rules == nil && one.Table.Owners == ddl.BothOwners {
-			continue
-		}
 		first := tx.set.Lookup(one.Table.ID, one.User, one.PK)
 		if first != nil && first.Table.Version != one.Table.Version {
 			return fault.New(fault.TransactionConflict, "table %s or its rules were changed after "+

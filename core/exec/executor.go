@@ -36,6 +36,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -122,6 +123,8 @@ type Executor struct {
 	counters   *constraints.Counters
 	labelSizes *labelSizes
 
+	lockWaiters *fair.Slots // see maxLockWaiters
+
 	sessions     dispatch.Manager
 	transactions transaction.Manager
 
@@ -164,6 +167,7 @@ func New(parts Parts, limits Limits) *Executor {
 		Parts: parts, limits: limits,
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB), labelSizes: newLabelSizes(),
+		lockWaiters: fair.NewSlots(fair.Limits{Shared: maxLockWaiters}),
 	}
 	x.lookupTarget = func(u ident.UserID) (access.Target, error) { return x.Accounts.Target(u) }
 	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote,

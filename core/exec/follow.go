@@ -277,7 +277,7 @@ func (x *Executor) changed(t *ddl.Table) live.EndReason {
 		return live.TableDropped
 	case now.ID != t.ID:
 		return live.TableTruncated
-	case now.Version != t.Version:
+	case now.DefinitionVersion() != t.DefinitionVersion():
 		return live.SchemaChanged
 	}
 	return ""

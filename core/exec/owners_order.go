@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -37,6 +38,13 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 		insertsOnly = !slices.ContainsFunc(n.Actions, changesExisting)
 	case *ast.DropTable, *ast.DropTables, *ast.TruncateTable:
 		removes = true
+	case *ast.AlterNamespace: // a job that met the lock would hold up the migration's own statements
+		ns := cmp.Or(n.Name, r.req.Namespace)
+		for _, name := range migrationlock.Tables(n.Set) {
+			if t, err := tables.Table(ns, name); err == nil && tables.MigrationLocks().On(ns, name) == nil {
+				changed = append(changed, t.ID)
+			}
+		}
 	case *ast.DropNamespace:
 		removes = true
 		for _, t := range tables.Tables(n.Name) {

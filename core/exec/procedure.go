@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -204,7 +205,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != "" // which is recorded there
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted = r.acted[:acted]
+		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}
@@ -378,8 +379,13 @@ func (r *run) recheckCalls(ctx context.Context) error {
 	}
 	v := r.x.Env.DB.View()
 	defer v.Release()
+	locks := r.x.Reader.Catalog.Snapshot().MigrationLocks()
 	for call := range calls {
 		if err := r.recheckCall(v, call); err != nil {
+			ns, _, _ := strings.Cut(call.Key, ".")
+			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // the refusal may not last
+				return r.meet(lock)
+			}
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
 			if r.x.Reader.Doubts(refusal) { // doWithin repeats the COMMIT, which must fail likewise
 				r.session.End(refusal)

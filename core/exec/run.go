@@ -28,6 +28,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -90,6 +92,9 @@ type run struct {
 	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
 
 	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
+
+	plannedOn *catalog.Snapshot   // of the last attempt, or nil
+	metLock   *migrationlock.Lock // that has refused the last attempt, or nil
 
 	embeddings *embeddings       // shared with nested runs; nil refuses EMBED
 	embedder   result.Embeddings // the run itself, for result.Env.Embeddings to point to
@@ -185,27 +190,20 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		told = true
 		return sink((*dispatch.Result)(res))
 	}
-	ran, err := r.once(ctx, emit)
-	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
-	for tries := 0; !told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
-		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
+	ran, err := r.attempt(ctx, emit, &told)
+	for until := (time.Time{}); err != nil && !told && ctx.Err() == nil; {
+		lock := r.lockBehind(err)
+		if lock == nil {
 			break
 		}
-		r.id = asked
-		ran, err = r.once(ctx, emit)
-	}
-	if !told && r.x.Reader.Doubts(err) && !endedTransaction {
-		if err = r.x.Reader.CatchUp(ctx); err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+		if until.IsZero() {
+			until = lockDeadline(ctx)
 		}
-	}
-	if !told && err != nil && !r.id.ReadOnly {
-		var made bool
-		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+		if err = r.waitOut(ctx, lock, until, tx != nil); err != nil {
+			break
 		}
+		r.id, r.plannedOn, r.metLock = asked, nil, nil
+		ran, err = r.attempt(ctx, emit, &told)
 	}
 	if told {
 		if r.settleClaims(nil); err != nil && r.number > 1 { // another node would send a second result
@@ -227,6 +225,35 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		err = kept
 	}
 	return err
+}
+
+// attempt runs the statement, and again if it has failed because this node was behind, or a table
+// of files was missing. emit sets told.
+func (r *run) attempt(ctx context.Context, emit Sink, told *bool) (ran bool, err error) {
+	asked, tx := r.id, r.session.Tx
+	ran, err = r.once(ctx, emit)
+	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
+	for tries := 0; !*told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
+		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
+			break
+		}
+		r.id = asked
+		ran, err = r.once(ctx, emit)
+	}
+	if !*told && r.x.Reader.Doubts(err) && !endedTransaction {
+		if err = r.x.Reader.CatchUp(ctx); err == nil {
+			r.id = asked
+			ran, err = r.once(ctx, emit)
+		}
+	}
+	if !*told && err != nil && !r.id.ReadOnly {
+		var made bool
+		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
+			r.id = asked
+			ran, err = r.once(ctx, emit)
+		}
+	}
+	return ran, err
 }
 
 // maxMoves bounds how often a statement runs again because a split has moved its rows.
@@ -529,7 +556,7 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	}
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted = r.acted[:acted]
+		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}
@@ -545,6 +572,9 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	if err := s.Parse(); err != nil {
 		return nil, err
 	}
+	if err := r.checkUnlocked(s.Catalog, nil); err != nil {
+		return nil, err
+	}
 	r.validated = readset.Set{}
 	res, err := r.x.SQL.Run(ctx, r.st, r.env(s))
 	if fault.Is(err, fault.TransactionConflict) { // a table went meanwhile
@@ -556,7 +586,8 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 		}
 	}
 	if err == nil && res.Writes != nil {
-		if err := r.checkEmptying(res.Writes); err != nil {
+		err := cmp.Or(r.checkUnlocked(s.Catalog, res.Writes), r.checkEmptying(res.Writes))
+		if err != nil {
 			return nil, errors.Join(err, res.Rows.Close())
 		}
 	}

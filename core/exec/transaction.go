@@ -27,6 +27,9 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 		return fault.New(fault.InvalidSQL,
 			"a transaction is already open; end it with COMMIT or ROLLBACK first")
 	}
+	if err := r.checkTransactionUnlocked(); err != nil {
+		return err
+	}
 	reads, err := r.x.Reader.FreezeFor(ctx, r.id, r.req.RequestID)
 	if err != nil {
 		return err

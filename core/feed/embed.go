@@ -16,16 +16,17 @@ func (c *Change) onlyFillsVectors(cat *catalog.Snapshot) (bool, error) {
 		return false, nil
 	}
 	t := c.Table
-	if c.New.Schema != t.Version { // the column may have been emptied or dropped since
-		at := slices.IndexFunc(t.Past, func(v ddl.Version) bool { return v.Number == c.New.Schema })
-		if at < 0 {
-			return false, nil
-		}
+	if c.New.Schema > t.Version {
+		return false, nil
+	}
+	// The column may have been emptied or dropped since.
+	at := slices.IndexFunc(t.Past, func(v ddl.Version) bool { return v.Number >= c.New.Schema })
+	if at >= 0 {
 		if !slices.ContainsFunc(t.Past[at].Columns, func(c ddl.Column) bool { return c.Embed != nil }) {
 			return false, nil
 		}
 		was := *t
-		was.Version, was.Columns, was.Codec = c.New.Schema, t.Past[at].Columns, t.Past[at].Codec
+		was.Version, was.Columns, was.Codec = t.Past[at].Number, t.Past[at].Columns, t.Past[at].Codec
 		t = &was
 	}
 	if !t.HasEmbed() || c.Old.Schema > t.Version { // a segment may have converted the old row

@@ -188,9 +188,24 @@ func (f *Files) table(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, er
 // user_files. The migration can't close that table itself, since the first upload creates it.
 const closedOption = "kalam_closed"
 
-// tableForUploads is like table, but fails if the namespace is closed.
-func (f *Files) tableForUploads(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, error) {
+// tableForWrites is like table, but first waits for a migration that has locked it.
+func (f *Files) tableForWrites(ctx context.Context, id session.Identity, ns ident.NamespaceID) (
+	*ddl.Table, error,
+) {
 	if _, err := f.table(ctx, ns); err != nil { // which brings the catalog up to date
+		return nil, err
+	}
+	if err := f.Exec.AwaitFilesUnlocked(ctx, id, ns); err != nil {
+		return nil, err
+	}
+	return f.table(ctx, ns)
+}
+
+// tableForUploads is like tableForWrites, but fails if the namespace is closed.
+func (f *Files) tableForUploads(ctx context.Context, id session.Identity, ns ident.NamespaceID) (
+	*ddl.Table, error,
+) {
+	if _, err := f.tableForWrites(ctx, id, ns); err != nil {
 		return nil, err
 	}
 	if n, ok := f.Catalog.Snapshot().Namespace(ns); ok && n.Options[closedOption] != "" {

@@ -96,7 +96,7 @@ func (f *Files) beginHere(
 	if b.Keep {
 		return f.keepHere(ctx, s, b, emit)
 	}
-	t, err := f.tableForUploads(ctx, b.Namespace)
+	t, err := f.tableForUploads(ctx, b.Who, b.Namespace)
 	if err != nil {
 		return err
 	}
@@ -415,7 +415,7 @@ func (f *Files) alone(ctx context.Context, owner ident.UserID, sum string) (
 func (f *Files) storeHere(
 	ctx context.Context, s ident.ShardID, c storing, emit func(Stored) error,
 ) error {
-	t, err := f.table(ctx, c.Namespace)
+	t, err := f.tableForWrites(ctx, c.Who, c.Namespace)
 	if err != nil {
 		return err
 	}

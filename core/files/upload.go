@@ -199,7 +199,7 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 	if seq == 0 || u == nil {
 		return draft{}, errUpload
 	}
-	t, err := f.table(ctx, u.Namespace)
+	t, err := f.tableForWrites(ctx, a.Who, u.Namespace)
 	if err != nil {
 		return draft{}, err
 	}

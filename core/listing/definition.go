@@ -30,7 +30,7 @@ func (r *Rows) namespaces() ([][]value.Value, error) {
 		}
 		rows = append(rows, []value.Value{
 			result.Text(n.Name), options, result.Time(n.Created), result.TextOrNull(n.CreatedBy),
-			value.NewBool(n.Strict),
+			value.NewBool(n.Strict), result.Time(n.LockedAt),
 		})
 	}
 	return rows, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	tables "github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -294,8 +295,8 @@ func (s *State) judge(ctx context.Context, err error) (again bool, _ error) {
 		return true, nil
 	case w.old:
 		return true, r.CatchUp(ctx)
-	case err == nil:
-		return false, nil
+	case err == nil, migrationlock.Refused(err):
+		return false, err
 	case len(w.skipped) > 0:
 		w.blind, w.refuted = false, w.skipped
 		w.shards = append(w.shards, w.skipped...)

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -165,7 +166,7 @@ func Retry(ctx context.Context, f func() error) (err error) {
 	for range mostTries {
 		err = f()
 		if !fault.Is(err, fault.TransactionConflict) && !fault.Is(err, fault.DuplicateKey) ||
-			ctx.Err() != nil {
+			ctx.Err() != nil || migrationlock.Refused(err) { // which has waited already
 			return err
 		}
 	}

@@ -19,10 +19,11 @@ type Reason string
 
 // The reasons. Nodes exchange these values, so they never change.
 const (
-	Moved          Reason = "moved"         // a split has given the rows to another shard
-	ModelCallLimit Reason = "model_calls"   // the user has no model calls left
-	Syntax         Reason = "syntax"        // the grammar rejects the statement
-	PipesOnText    Reason = "pipes_on_text" // a || seems meant to join text
+	Moved          Reason = "moved"          // a split has given the rows to another shard
+	ModelCallLimit Reason = "model_calls"    // the user has no model calls left
+	Syntax         Reason = "syntax"         // the grammar rejects the statement
+	MigrationLock  Reason = "migration_lock" // a migration holds the writes to a table
+	PipesOnText    Reason = "pipes_on_text"  // a || seems meant to join text
 
 	// A model's provider has refused a request. Flows read these as the error_reason of GENERATE.
 	ModelContextFull   Reason = "model_context_full"

@@ -115,7 +115,13 @@ func (slot *Slot) Release() {
 	defer s.mu.Unlock()
 	u := s.users[slot.user]
 	u.all--
+	s.unshareLocked(slot, u)
+}
+
+// unshareLocked frees the shared part of a slot, and stores the usage of its user.
+func (s *Slots) unshareLocked(slot *Slot, u usage) {
 	if slot.shared {
+		slot.shared = false
 		u.shared--
 		s.free++
 	}
@@ -279,6 +285,41 @@ func (s *Slots) grantLocked(q *claimQueue) bool {
 	s.dequeueLocked(w)
 	close(w.granted)
 	return true
+}
+
+// SlotContext is a context that carries a request's Slot, for [Unshare]. It can be embedded.
+type SlotContext struct {
+	context.Context
+	from *Slots // unlike slot.from, it can be read while the slot is released
+	slot *Slot
+}
+
+type slotKey struct{}
+
+// With makes c a child of parent that carries slot, and returns c.
+func (c *SlotContext) With(parent context.Context, slot *Slot) context.Context {
+	c.Context, c.from, c.slot = parent, slot.from, slot
+	return c
+}
+
+// Value implements context.Context.
+func (c *SlotContext) Value(key any) any {
+	if key == (slotKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// Unshare makes the slot in ctx, if any, count only against its user from now on. Call it before a
+// long wait, and bound the number of such waits.
+func Unshare(ctx context.Context) {
+	c, _ := ctx.Value(slotKey{}).(*SlotContext)
+	if c == nil || c.from == nil {
+		return
+	}
+	c.from.mu.Lock()
+	defer c.from.mu.Unlock()
+	c.from.unshareLocked(c.slot, c.from.users[c.slot.user])
 }
 
 type slotsKey struct{}

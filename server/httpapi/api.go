@@ -211,7 +211,8 @@ type exchange struct {
 	requests    *fair.Slots // of the API
 	claim       fair.Claim  // whose share it uses; empty until the caller is known
 	slot        fair.Slot   // of requests
-	beginsLater bool        // withBody leaves begin to its caller
+	slotContext fair.SlotContext
+	beginsLater bool // withBody leaves begin to its caller
 }
 
 // endpoint serves one method of a path. An error that it returns is answered.

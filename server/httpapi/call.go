@@ -39,7 +39,7 @@ func (a *API) call(x *exchange) error {
 		return err
 	}
 	enc.Charge(x.Memory, payerOf(id))
-	ctx, execute := x.r.Context(), x.execute
+	ctx, execute := x.statementContext(), x.execute
 	if id.Caller == principal.Visitor { // who has no shard, and isn't told the addresses of nodes
 		execute = x.Engine.Execute
 	}

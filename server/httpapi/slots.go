@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"time"
@@ -98,6 +99,12 @@ func (x *exchange) beginSQL(sql string) error {
 		}
 	}
 	return x.begin()
+}
+
+// statementContext returns the context for the request's statements, with which one that waits for
+// a migration gives up its shared slot. Call it once, after begin.
+func (x *exchange) statementContext() context.Context {
+	return x.slotContext.With(x.r.Context(), &x.slot)
 }
 
 func (x *exchange) end() { x.slot.Release() }

@@ -38,7 +38,7 @@ func (a *API) sql(x *exchange) error {
 	if err == nil {
 		enc.Charge(x.Memory, payerOf(id))
 		// Capturing req would move it to the heap.
-		ctx, atomic, dryRun := x.r.Context(), req.Atomic, req.DryRun
+		ctx, atomic, dryRun := x.statementContext(), req.Atomic, req.DryRun
 		err = x.execute(ctx, id, req, func(res *engine.Result) error {
 			answered++
 			if dryRun && res.Kind == dialect.Rollback {

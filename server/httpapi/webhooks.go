@@ -34,7 +34,7 @@ func (a *API) webhook(x *exchange) error {
 	}
 	x.memory.Open(x.Memory, memory.PayerOf(x.payer().User, ident.RoleUser, ""))
 	defer x.memory.Close()
-	outcome, err := receiver.ReceiveWebhook(x.r.Context(),
+	outcome, err := receiver.ReceiveWebhook(x.statementContext(),
 		strings.TrimPrefix(x.r.URL.Path, pathWebhooks),
 		func() (engine.WebhookRequest, error) { return a.readWebhook(x) })
 	switch {

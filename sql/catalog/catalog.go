@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/serde"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -499,7 +500,8 @@ func (c *Catalog) Refresh() error {
 	v := c.db.View()
 	defer v.Release()
 	next := newSnapshot()
-	if old := c.current.Load(); old != nil {
+	old := c.current.Load()
+	if old != nil {
 		next.version = old.version + 1
 	}
 	err := KeptNamespaces.Each(c.db, v, func(decode func(any) error) error {
@@ -515,6 +517,11 @@ func (c *Catalog) Refresh() error {
 	}
 	if err := c.decoded.addTables(v, next); err != nil {
 		return err
+	}
+	if old != nil && slices.EqualFunc(old.locks, next.locks, migrationlock.Lock.SameTables) {
+		next.locksChanged = old.locksChanged
+	} else if next.locksChanged = make(chan struct{}); old != nil {
+		defer close(old.locksChanged)
 	}
 	c.current.Store(next)
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -24,11 +25,14 @@ type Snapshot struct {
 	temporary  *Snapshot // see WithTemporary; nil for none
 
 	longestHistory time.Duration
+
+	locks        migrationlock.Set
+	locksChanged chan struct{} // shared with earlier snapshots that lock the same tables
 }
 
 type entry struct {
 	def      *ddl.Table
-	schemas  map[ident.SchemaVersion]*row.Schema // of all versions
+	schemas  map[ident.SchemaVersion]*row.Schema // of the versions that def lists
 	readers  sync.Map                            // of readerKey to *row.Reader
 	replaced bool                                // see ddl.Rewrite.Previous
 }
@@ -66,6 +70,10 @@ func NewSnapshot(namespaces []*ddl.Namespace, tables []*ddl.Table) *Snapshot {
 
 func (s *Snapshot) addNamespace(n *ddl.Namespace) {
 	s.namespaces[n.Name] = n
+	if names := migrationlock.Tables(n.Options); len(names) > 0 {
+		s.locks = append(s.locks,
+			migrationlock.Lock{Namespace: n.Name, Tables: names, Since: n.LockedAt})
+	}
 	s.tables[n.Name] = make(map[ident.TableName]*ddl.Table)
 }
 
@@ -110,6 +118,12 @@ func (s *Snapshot) Version() uint64 { return s.version }
 
 // WritesPaused reports whether a rewrite has paused the writes to any table.
 func (s *Snapshot) WritesPaused() bool { return s.paused }
+
+// MigrationLocks returns the locks of unfinished migrations, which must not be modified.
+func (s *Snapshot) MigrationLocks() migrationlock.Set { return s.locks }
+
+// MigrationLocksChanged returns a channel that is closed once the catalogue locks other tables.
+func (s *Snapshot) MigrationLocksChanged() <-chan struct{} { return s.locksChanged }
 
 // LongestHistory returns the longest HISTORY of any table, or 0 if none has one.
 func (s *Snapshot) LongestHistory() time.Duration { return s.longestHistory }
@@ -227,6 +241,9 @@ func (s *Snapshot) Schema(id ident.TableID, v ident.SchemaVersion) (*row.Schema,
 	}
 	schema, ok := e.schemas[v]
 	if !ok {
+		schema, ok = e.def.SchemaOf(v)
+	}
+	if !ok {
 		return nil, fault.New(fault.Corruption, "table %s has no schema version %d", e.def.FullName(), v)
 	}
 	return schema, nil
@@ -235,20 +252,25 @@ func (s *Snapshot) Schema(id ident.TableID, v ident.SchemaVersion) (*row.Schema,
 // Reader returns what reads records that were written with version v of a
 // table as rows of the definition t, which is of this snapshot or an earlier
 // one. It is compiled once for each pair of versions. A version newer than t
-// is a TRANSACTION_CONFLICT.
+// is a TRANSACTION_CONFLICT, unless only migrations' locks have come between.
 func (s *Snapshot) Reader(t *ddl.Table, v ident.SchemaVersion) (*row.Reader, error) {
+	e, key := s.entryOf(t.ID), readerKey{v, t.Version}
+	if e != nil {
+		if r, ok := e.readers.Load(key); ok {
+			return r.(*row.Reader), nil
+		}
+	}
 	stored, err := s.Schema(t.ID, v)
 	if err != nil {
 		return nil, err
 	}
-	readers := &s.entryOf(t.ID).readers
-	key := readerKey{v, t.Version}
-	if r, ok := readers.Load(key); ok {
-		return r.(*row.Reader), nil
+	if v > t.Version && e.def.DefinitionVersion() <= t.Version {
+		t = new(*t)
+		t.Version = v
 	}
 	r, err := t.Reader(stored)
 	if err == nil {
-		readers.Store(key, r)
+		e.readers.Store(key, r)
 	}
 	return r, err
 }

@@ -262,7 +262,9 @@ var systemTables = []*ddl.Table{
 		columnDef{"options", value.JSON, "options from the WITH clause"},
 		columnDef{"created_at", value.Timestamp, "when it was created"},
 		columnDef{"created_by", value.Text, "user who created it"},
-		columnDef{"strict", value.Bool, "whether new definitions get the defaults of STRICT"}),
+		columnDef{"strict", value.Bool, "whether new definitions get the defaults of STRICT"},
+		columnDef{"locked_at", value.Timestamp, "when a migration last set the option kalam_locked, " +
+			"which holds the app's writes to the listed tables; NULL if none is locked"}),
 	systemTable(system.Nodes, "Nodes of the cluster, as seen by this node. A single server appears "+
 		"as node 1.", 2,
 		columnDef{"node", value.Int32, "node number; never reused"},

@@ -121,7 +121,7 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 	c.Indexes = append([]Index(nil), t.Indexes...)
 	c.Gone = append([]ident.IndexID(nil), t.Gone...)
 	c.Past = append(append([]Version(nil), t.Past...), t.present())
-	c.Version, c.Changed, c.ChangedBy = t.Version+1, o.Now, o.By
+	c.Version, c.Locks, c.Changed, c.ChangedBy = t.Version+1, 0, o.Now, o.By
 	c.UnrecordedChange = new(t.LastUnrecordedChange())
 	if c.NextColumn == 0 {
 		for i := range c.Columns {

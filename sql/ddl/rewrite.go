@@ -55,7 +55,7 @@ func (t *Table) Unpaused(now time.Time) *Table {
 	next, rewrite := *t, *t.Rewrite
 	rewrite.Paused = false
 	next.Past = t.Versions()
-	next.Version, next.Changed, next.Rewrite = t.Version+1, now, &rewrite
+	next.Version, next.Locks, next.Changed, next.Rewrite = t.Version+1, 0, now, &rewrite
 	return &next
 }
 

@@ -186,6 +186,9 @@ type Table struct {
 	Past       []Version      `json:"past,omitempty"`       // earlier versions, oldest first
 	Changed    time.Time      `json:"changed,omitzero"`
 	ChangedBy  ident.UserID   `json:"changed_by,omitempty"`
+	// Locks is how many of the latest versions were made by migrations' locks, which raise Version
+	// only to fence writes. They add nothing to Past, once release 0.5 need not read the table.
+	Locks ident.SchemaVersion `json:"locks,omitempty"`
 	// Since is the seq at which the table was created or last truncated. Changes with a
 	// lower seq do not belong to it.
 	Since clock.Seq `json:"since,omitempty"`
@@ -348,6 +351,9 @@ type Namespace struct {
 	Options   map[string]string `json:"options,omitempty"`
 	Created   time.Time         `json:"created"`
 	CreatedBy ident.UserID      `json:"created_by,omitempty"`
+	// LockedAt is when the option kalam_locked was last set. It is zero if no table is locked.
+	// Release 0.5 drops it whenever it stores the namespace.
+	LockedAt time.Time `json:"locked_at,omitzero"`
 	// Strict gives new definitions safe defaults. It has no effect on existing ones.
 	Strict bool `json:"strict,omitempty"`
 	// Restore identifies the restore that created the namespace, if any. RestoredAs is

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -12,7 +13,8 @@ import (
 )
 
 // Version is a past or current schema of a table. Changed and ChangedBy record when and
-// by whom it was created.
+// by whom it was created. It also stands for the numbers between the previous entry's and its own;
+// see [Table.Locks].
 type Version struct {
 	Number    ident.SchemaVersion `json:"number"`
 	Columns   []Column            `json:"columns"`
@@ -51,13 +53,20 @@ func (t *Table) SchemaOf(v ident.SchemaVersion) (*row.Schema, bool) {
 	if v == t.Version {
 		return t.Schema(), true
 	}
-	for i := range t.Past {
-		if t.Past[i].Number == v {
-			return t.Past[i].schema(), true
-		}
+	if v == 0 || v > t.Version {
+		return nil, false
 	}
-	return nil, false
+	found := t.present()
+	if i := slices.IndexFunc(t.Past, func(p Version) bool { return p.Number >= v }); i >= 0 {
+		found = t.Past[i]
+	}
+	found.Number = v
+	return found.schema(), true
 }
+
+// DefinitionVersion returns the version at which the definition last changed. All later ones were
+// made by migrations' locks.
+func (t *Table) DefinitionVersion() ident.SchemaVersion { return t.Version - t.Locks }
 
 func (v *Version) schema() *row.Schema {
 	s := &row.Schema{Version: v.Number, Codec: v.Codec}

@@ -133,6 +133,9 @@ func (s *steps) prepare(ctx context.Context, t *ddl.Table) error {
 	if err != nil {
 		return err
 	}
+	if err := s.listAllVersions(ctx, t); err != nil {
+		return err
+	}
 	t.ID, t.State = id, ddl.Creating
 	t.Successor, t.Former, t.Unfenced, t.Gone = 0, 0, false, nil
 	t.Rewrite, t.LastRewrite = nil, 0

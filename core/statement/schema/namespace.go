@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -42,6 +44,9 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 		Strict: n.Strict,
 	}
 	normalizeCompatibility(c, doc.Options)
+	if len(migrationlock.Tables(doc.Options)) > 0 {
+		doc.LockedAt = doc.Created
+	}
 	err = s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
 }
@@ -67,7 +72,18 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 	}
 	maps.Copy(doc.Options, n.Set)
 	normalizeCompatibility(c, doc.Options)
-	err = s.Put(applied.Mark(ctx), catalog.KeptNamespaces, string(name), doc, seq)
+	locks := len(migrationlock.Tables(n.Set)) > 0
+	if locks {
+		doc.LockedAt = s.Now().UTC()
+	} else if len(migrationlock.Tables(doc.Options)) == 0 {
+		doc.LockedAt = time.Time{}
+	}
+	put, err := catalog.KeptNamespaces.Put(string(name), doc, seq)
+	if err == nil && locks {
+		err = s.lockTables(ctx, c, &doc, put)
+	} else if err == nil {
+		err = s.Write(applied.Mark(ctx), put)
+	}
 	return fmt.Sprintf("namespace %s changed", name), err
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/privacy"
-	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -108,17 +107,6 @@ func (s *statement) namedColumns() []int {
 		return nil
 	}
 	return s.Columns
-}
-
-// checkUnlocked refuses a table that a migration has locked. A dba's own statements pass, because
-// the migration may have to fill or repair rows.
-func (w *writer) checkUnlocked() error {
-	env := w.x.Env
-	ns, ok := env.Catalog.Namespace(w.def.Namespace)
-	if !ok || (env.Role == ident.RoleDBA || env.Role == ident.RoleSystem) && !env.InProcedure {
-		return nil
-	}
-	return migrationlock.Check(ns.Options, string(w.def.Name))
 }
 
 // checkPolicies refuses the write of a row unless all policies that apply to it are true.

@@ -57,7 +57,7 @@ func (s *statement) withWriter(t *target, work func(*writer) error) (err error) 
 	if w.grantee, err = s.x.Env.Grantee(t.def, w.source.Owner); err != nil {
 		return err
 	}
-	if err := cmp.Or(w.checkUnlocked(), w.openKeys(), w.openCounter()); err != nil {
+	if err := cmp.Or(w.openKeys(), w.openCounter()); err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, w.closePolicies()) }()

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
@@ -93,6 +94,11 @@ func (c *call) route(ctx context.Context, i int) (next int, err error) {
 		return i + 1, err
 	}
 	c.task.Pause()
+	for _, lock := range c.m.Reader.Catalog.Snapshot().MigrationLocks() {
+		if !lock.LeftBehind(c.m.Transactions.Now()) { // the statement may wait on the other node
+			fair.Unshare(ctx)
+		}
+	}
 	switch {
 	case c.Hosted != nil:
 	case s.state.Tx != nil, c.Bind:

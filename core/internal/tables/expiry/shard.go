@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/rowbatch"
 	"github.com/kalamdb/kalamdb-go/core/job"
-	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -84,10 +83,8 @@ func (j *Jobs) expireOwner(ctx context.Context, t *ddl.Table, part store.Partiti
 		if !ok || now.Version != t.Version || now.FullName() != t.FullName() {
 			return 0, errAltered
 		}
-		if ns, ok := j.Catalog.Snapshot().Namespace(t.Namespace); ok {
-			if err := migrationlock.Check(ns.Options, string(t.Name)); err != nil {
-				return 0, fault.New(fault.InUse, "%s", fault.From(err).Message) // until the next job
-			}
+		if lock := j.Catalog.Snapshot().MigrationLocks().On(t.Namespace, string(t.Name)); lock != nil {
+			return 0, fault.New(fault.InUse, "%s", lock.Err().Message) // until the next job
 		}
 		n, err := j.Exec(ctx, owner, sql, params)
 		if err != nil {

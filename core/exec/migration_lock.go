@@ -1,0 +1,283 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// A statement meets a migration's lock in one of three ways:
+//
+//  1. Before it is planned, because it names a locked table. Reading one counts too, since a write
+//     must not be computed from rows that are half filled.
+//  2. After it is planned, because it changes one through a cascade, an undo or a new file.
+//  3. After it has failed, because the migration may be the cause: a CALL is refused before any of
+//     its steps is planned if its EXECUTE is revoked for a moment.
+//
+// The attempt then ends, which releases its view, turn and row locks. The wait is outside of it,
+// and the next attempt starts from the text. The first two checks use the catalogue that the
+// statement is planned with. If that is outdated, the shard refuses the write, and it is planned
+// again.
+
+// maxLockWaiters bounds the statements that wait for a migration on one node. Each user gets a fair
+// share, and further ones fail at once. The memory budget already counts their large requests.
+const maxLockWaiters = 2048
+
+// passesLock reports whether a statement of a request is exempt from migrations' locks.
+func passesLock(id session.Identity, req *dispatch.Request, st *dialect.Statement) bool {
+	isDirect := req.Depth <= 0 && st.Kind != dialect.Call
+	switch id.Role {
+	case ident.RoleDBA:
+		return isDirect && id.As == "" && st.As == "" ||
+			strings.HasPrefix(req.RequestID, migrationlock.RequestPrefix)
+	case ident.RoleSystem:
+		return isDirect && req.Depth != importmark.Owner
+	}
+	return false
+}
+
+func writesRows(k dialect.Kind) bool {
+	switch k {
+	case dialect.Insert, dialect.Replace, dialect.Update, dialect.Delete, dialect.UndoChanges:
+		return true
+	}
+	return false
+}
+
+// checkUnlocked refuses a write or a step of a writing procedure if it names a locked table, or if
+// its planned writes, which may be nil, change one.
+func (r *run) checkUnlocked(tables *catalog.Snapshot, writes *writeset.Set) error {
+	locks, sent, isWrite := tables.MigrationLocks(), r, writesRows(r.st.Kind)
+	if c := r.stepOf; c != nil {
+		sent, isWrite = c.caller, c.procedure.Writes
+	}
+	if len(locks) == 0 || !isWrite || passesLock(sent.id, sent.req, sent.st) {
+		return nil
+	}
+	if writes == nil {
+		return sent.meet(locks.OnAny(plan.Summarize(r.st.Text).Uses(), r.req.Namespace))
+	}
+	for w := range writes.All() {
+		lock := locks.On(w.Table.Namespace, string(w.Table.Name))
+		if lock == nil && len(r.files) > 0 {
+			lock = locks.On(w.Table.Namespace, string(ddl.FilesTable))
+		}
+		if lock != nil {
+			return sent.meet(lock)
+		}
+	}
+	return nil
+}
+
+// meet records a lock for the statement to wait for, and returns its error. lock may be nil.
+func (r *run) meet(lock *migrationlock.Lock) error {
+	if r.metLock = lock; lock == nil {
+		return nil
+	}
+	return lock.Err()
+}
+
+// checkTransactionUnlocked refuses a BEGIN whose request has a statement that would meet a lock.
+// Unlike that statement, BEGIN can wait and then go on.
+func (r *run) checkTransactionUnlocked() error {
+	tables := r.x.Reader.Catalog.Snapshot()
+	if len(tables.MigrationLocks()) == 0 {
+		return nil
+	}
+	rest := r.rest()
+	for i := 0; i < len(rest) && rest[i].Kind != dialect.Commit; i++ {
+		if st := &rest[i]; writesRows(st.Kind) || st.Kind == dialect.Call {
+			if lock := r.lockOn(tables, st, false); lock != nil {
+				return r.meet(lock)
+			}
+		}
+	}
+	return nil
+}
+
+// lockOn returns the lock on a table that a statement or its procedure names. With orDefinitions,
+// it also returns that of a namespace whose procedure, view or missing table the statement uses,
+// and looks at the tables that policies read.
+func (r *run) lockOn(tables *catalog.Snapshot, st *dialect.Statement, orDefinitions bool,
+) *migrationlock.Lock {
+	locks := tables.MigrationLocks()
+	if len(locks) == 0 || passesLock(r.id, r.req, st) {
+		return nil
+	}
+	switch n := st.Node.(type) {
+	case *ast.Call:
+		return r.lockOnCall(tables, cmp.Or(n.Namespace, r.req.Namespace), n.Name, orDefinitions)
+	case *webhook.Call:
+		return r.lockOnCall(tables, n.Namespace, n.Name, orDefinitions)
+	}
+	return lockOnText(tables, st.Text, r.req.Namespace, orDefinitions)
+}
+
+func (r *run) lockOnCall(
+	tables *catalog.Snapshot, ns ident.NamespaceID, name string, orDefinitions bool,
+) *migrationlock.Lock {
+	if lock := tables.MigrationLocks().Of(ns); lock != nil && orDefinitions {
+		return lock
+	}
+	v := r.x.Env.DB.View()
+	defer v.Release()
+	p, err := r.x.procedures.Get(v, procedure.Key(ns, name))
+	if err != nil || !p.Writes { // the call reports err
+		return nil
+	}
+	for i := range p.Steps {
+		if lock := lockOnText(tables, p.Steps[i].SQL, ns, orDefinitions); lock != nil {
+			return lock
+		}
+	}
+	return nil
+}
+
+func lockOnText(
+	tables *catalog.Snapshot, text string, current ident.NamespaceID, orDefinitions bool,
+) *migrationlock.Lock {
+	locks, uses := tables.MigrationLocks(), plan.Summarize(text).Uses()
+	lock := locks.OnAny(uses, current)
+	if lock != nil || !orDefinitions {
+		return lock
+	}
+	for _, used := range uses.Tables {
+		ns, name := used.In(current)
+		t, err := tables.Table(ns, name)
+		if err != nil {
+			lock = cmp.Or(lock, locks.Of(ns))
+			continue
+		}
+		for _, p := range t.Policies() {
+			lock = cmp.Or(lock, locks.OnAny(plan.Summarize("SELECT "+p.Expr).Uses(), ns))
+		}
+	}
+	return lock
+}
+
+// lockBehind returns the lock that has caused an attempt's error or may have, or nil. If it returns
+// one, the attempt has changed nothing.
+func (r *run) lockBehind(err error) *migrationlock.Lock {
+	if fault.Is(err, fault.TransactionConflict) {
+		return r.metLock
+	}
+	// A failed query would end its transaction or its flow's run.
+	isPartOfWrite := r.st.Kind == dialect.Select && (r.session.Tx != nil || r.req.Depth > 0)
+	if !writesRows(r.st.Kind) && r.st.Kind != dialect.Call && !isPartOfWrite ||
+		replica.IsElsewhere(err) || !changedNothing(err) || r.owners.jobTable != nil {
+		return nil
+	}
+	// The view of a CALL may have had a newer procedure than the catalogue.
+	if r.st.Kind == dialect.Call && !r.x.Reader.Alone() && r.x.Reader.Follow() != nil {
+		return nil
+	}
+	orDefinitions := !fault.Is(err, fault.Raised)
+	lock := r.lockOn(r.x.Reader.Catalog.Snapshot(), r.st, orDefinitions)
+	if lock == nil && r.plannedOn != nil { // the lock may have ended just now
+		lock = r.lockOn(r.plannedOn, r.st, orDefinitions)
+	}
+	return lock
+}
+
+// waitOut handles an attempt that has met a lock. It returns nil if the statement must run again.
+// inTransaction is set if a transaction was open before the attempt.
+func (r *run) waitOut(
+	ctx context.Context, lock *migrationlock.Lock, until time.Time, inTransaction bool,
+) error {
+	refusal := lock.Err()
+	r.settleClaims(refusal)
+	r.memory.Set(0)
+	if inTransaction {
+		refusal.Message = "the transaction was rolled back: " + refusal.Message
+	}
+	if r.req.Hosted != nil || r.req.Atomic || r.req.DryRun { // whose clients send no ROLLBACK
+		r.session.End(nil)
+	} else {
+		r.session.End(refusal)
+	}
+	// A transaction waits too, or its client would use up its retries within milliseconds.
+	ended, err := r.x.awaitLock(ctx, r.id, lock, until)
+	if err != nil || ended && !inTransaction {
+		return err
+	}
+	return refusal
+}
+
+// lockDeadline returns when a wait that starts now must end. It leaves time for the statement.
+func lockDeadline(ctx context.Context) time.Time {
+	wait := migrationlock.Wait()
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return time.Now().Add(wait)
+}
+
+// awaitLock reports whether a lock has ended, or got other tables, before a deadline.
+func (x *Executor) awaitLock(
+	ctx context.Context, id session.Identity, met *migrationlock.Lock, until time.Time,
+) (bool, error) {
+	slot, ok := x.lockWaiters.TryAcquire(fair.Claim{User: id.Caller, Role: id.Role})
+	if !ok {
+		return false, nil
+	}
+	defer slot.Release()
+	fair.Pause(ctx)
+	fair.Unshare(ctx)
+	if err := x.Reader.CatchUpTo(ctx, 0); err != nil {
+		return false, err
+	}
+	timer := time.NewTimer(time.Until(until))
+	defer timer.Stop()
+	for {
+		tables := x.Reader.Catalog.Snapshot()
+		locks := tables.MigrationLocks()
+		switch i := slices.IndexFunc(locks, met.SameTables); {
+		case i < 0:
+			return true, nil
+		case locks[i].LeftBehind(x.Now()):
+			return false, nil
+		}
+		select {
+		case <-tables.MigrationLocksChanged():
+		case <-timer.C:
+			return false, nil
+		case <-ctx.Done():
+			return false, fault.From(ctx.Err())
+		}
+	}
+}
+
+// AwaitFilesUnlocked waits while a migration holds a caller's writes to the files of a namespace,
+// as a statement would. It is for core/files, which checks rights before it writes.
+func (x *Executor) AwaitFilesUnlocked(
+	ctx context.Context, id session.Identity, ns ident.NamespaceID,
+) error {
+	for until := lockDeadline(ctx); ; {
+		lock := x.Reader.Catalog.Snapshot().MigrationLocks().On(ns, string(ddl.FilesTable))
+		if lock == nil || passesLock(id, new(dispatch.Request), new(dialect.Statement)) {
+			return nil
+		}
+		if ended, err := x.awaitLock(ctx, id, lock, until); !ended {
+			return cmp.Or(err, error(lock.Err()))
+		}
+	}
+}
