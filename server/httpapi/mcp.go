@@ -102,7 +102,7 @@ func (a *API) mcp(x *exchange) error {
 	if w, ok := x.w.(*answer); ok {
 		base.Trace, base.Called = w.trace, w.id
 	}
-	r := x.r.WithContext(x.r.Context())
+	r := x.r.WithContext(x.statementContext())
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	x.MCP.Serve(deadlineWriter{x.w, a.opts.StreamWriteTimeout}, r, id, base)
 	return nil

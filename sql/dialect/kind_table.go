@@ -88,7 +88,12 @@ var kinds = [kindEnd]KindInfo{
 		Example: "CREATE NAMESPACE IF NOT EXISTS chat STRICT WITH (team = 'web')"},
 	AlterNamespace: {Area: areaNamespace, Text: "ALTER NAMESPACE", Who: whoDBA, Class: Schema,
 		Form:    "ALTER NAMESPACE n STRICT | SET (k = 'v', ...)",
-		Example: "ALTER NAMESPACE chat SET (team = 'mobile')"},
+		Example: "ALTER NAMESPACE chat SET (team = 'mobile')",
+		Note: "Migrations set `kalam_locked = 'people,orders'` to hold the app's writes to those " +
+			"tables, and `''` to release them. A write waits for up to 10 seconds, and then runs with " +
+			"the new schema or fails with `TRANSACTION_CONFLICT`. It fails at once if the option was " +
+			"last set over a minute ago. An open transaction is rolled back. A dba's own statements " +
+			"pass, as does any request of a dba whose id starts with `migrate-`."},
 	DropNamespace: {Area: areaNamespace, Text: "DROP NAMESPACE", Who: whoDBA, Class: Schema,
 		Form:    "DROP NAMESPACE [IF EXISTS] n [RESTRICT | CASCADE]",
 		Example: "DROP NAMESPACE IF EXISTS chat CASCADE"},
