@@ -143,7 +143,7 @@ var cases = map[string]func(*app){
 			"REVOKE INSERT ON staff FROM user")
 		writes = append(writes, a.heldSQL(a.ana, "CALL hire(4)"),
 			a.heldSQL(a.ana, "INSERT INTO staff (id, title) VALUES (5, 'plain')"),
-			a.heldSQL(a.ana, "BEGIN; INSERT INTO notes VALUES (1); CALL hire(6); COMMIT"))
+			a.heldSQL(a.ana, "BEGIN; INSERT INTO notes VALUES (1); INSERT INTO staff (id, title) VALUES (6, 'tx'); COMMIT"))
 		testkit.Must(a, a.ana, "INSERT INTO notes VALUES (2); SELECT * FROM staff")
 		testkit.WantCode(a, a.ana, "INSERT INTO notes VALUES (2)", "DUPLICATE_KEY")
 		a.run("ALTER TABLE staff RENAME COLUMN name TO title", "UPDATE app.*.staff SET title = 'filled'",
@@ -152,7 +152,7 @@ var cases = map[string]func(*app){
 		a.lock("")
 		a.succeed(writes...)
 		a.want("SELECT id, title FROM app.ana.staff ORDER BY id",
-			"[[1 filled] [2 new] [3 new] [4 new] [5 plain] [6 new]]")
+			"[[1 filled] [2 new] [3 new] [4 new] [5 plain] [6 tx]]")
 	},
 	"only a migration and a dba's own statements pass": func(a *app) {
 		defer migrationlock.SetWaitForTests(0)()
