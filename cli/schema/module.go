@@ -12,8 +12,8 @@ import (
 )
 
 // TypeScriptModule reads a namespace, or all of them, and returns the module of kalam schema ts:
-// the interfaces of TypeScript, then Database and Schema for Kysely, and Procedures. It doesn't
-// import Kysely.
+// the interfaces of TypeScript, then Database and Schema for Kysely, Procedures, and the constant
+// schema for the offline client. It doesn't import Kysely.
 func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (string, error) {
 	namespace = strings.ToLower(namespace)
 	tables, noTables := Read(ctx, c, namespace)
@@ -28,6 +28,10 @@ func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (
 	if err != nil {
 		return "", err
 	}
+	public, err := publicRelations(ctx, c, relations)
+	if err != nil {
+		return "", err
+	}
 	ofApp := func(r relation) bool { return r.namespace != "system" }
 	if noTables != nil && !slices.ContainsFunc(relations, ofApp) && len(procedures) == 0 {
 		return "", noTables
@@ -38,6 +42,7 @@ func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (
 	m.WriteString(text)
 	m.writeDatabase(withFileTables(relations), namespace)
 	m.writeProcedures(procedures)
+	m.writeDefinitions(public, procedures)
 	return m.String(), nil
 }
 

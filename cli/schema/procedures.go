@@ -12,6 +12,8 @@ import (
 // procedure is a row of SHOW PROCEDURES, with the members of its column types.
 type procedure struct {
 	name       string
+	signature  string
+	granted    bool
 	Parameters []field `json:"parameters"` // nil if the server is older than 0.4
 	Result     []field `json:"result"`     // nil if unknown
 }
@@ -29,7 +31,7 @@ func readProcedures(ctx context.Context, c *client.Client, namespace string) ([]
 	}
 	var all []procedure
 	for _, row := range result.Rows {
-		p := procedure{name: row.Text(0)}
+		p := procedure{name: row.Text(0), signature: row.Text(1), granted: row.Text(4) != ""}
 		if namespace != "" && !strings.HasPrefix(p.name, namespace+".") {
 			continue
 		}

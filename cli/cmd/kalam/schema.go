@@ -20,8 +20,9 @@ func schemaCommand(started *bool) *cobra.Command {
 		Use:   "ts",
 		Short: "generate TypeScript types for tables, views and procedures, for @kalamdb/client",
 		Long: "Generates two interfaces for each table: one for its rows and one for new rows. It\n" +
-			"also generates Database and Schema, for Kysely, and Procedures. BIGINT and DECIMAL\n" +
-			"are strings, because the client returns them that way.",
+			"also generates Database and Schema, for Kysely, Procedures, and the constant\n" +
+			"schema, for the offline client. BIGINT and DECIMAL are strings, because the client\n" +
+			"returns them that way.",
 		Example: "  kalam schema ts --namespace chat --out chat.ts",
 		Args:    cobra.NoArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },
