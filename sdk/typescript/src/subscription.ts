@@ -250,9 +250,10 @@ export class Subscription implements Tenant {
     });
   }
 
-  /** Takes the columns of a message, and reports whether the table was altered. */
+  /** Takes the columns of a message, and reports whether they or the table were altered. */
   private adopt(f: Frame): boolean {
-    const changed = this.version >= 0 && f.schema_version !== this.version;
+    // The version is that of one table, so it misses a change of a view or of a joined table.
+    const changed = this.version >= 0 && JSON.stringify([f.schema_version, f.schema]) !== JSON.stringify([this.version, this.schema]);
     this.version = f.schema_version ?? 0;
     this.schema = f.schema ?? [];
     this.keyColumns = f.key;

@@ -15,6 +15,7 @@ import { resolveQuery, type Pending, type Returned, type TypedEvent, type TypedQ
 import { encodeExactly, type Param, type Row } from "../values.js";
 import { warn } from "../warn.js";
 import type { Json } from "../wire.js";
+import type { AppSchema } from "./app-schema.js";
 import { Authors } from "./authors.js";
 import { FallbackStore } from "./fallback-store.js";
 import { forgetGroup, forgetOtherGroups } from "./group-rows.js";
@@ -26,6 +27,7 @@ import { planWrite, recordOf, type Mutable, type OutboxOptions } from "./mutatio
 import { awaitRealKey, replaceInCall, replaceInQuery, withAwaitedKeys } from "./real-keys.js";
 import { firstKey, tablesOf } from "./row-keys.js";
 import { SavedLogin } from "./saved-login.js";
+import { SchemaWatch } from "./schema-watch.js";
 import { Session, type Account } from "./session.js";
 import { isTemporary } from "./sql/expression.js";
 import { memoryStore, type KeyValueStorage, type Store } from "./store.js";
@@ -48,6 +50,11 @@ export interface OfflineOptions extends ClientOptions, OutboxOptions {
   user?: string;
   /** How many queries' rows are kept on the device. Defaults to 200. */
   maxQueries?: number;
+  /**
+   * The constant `schema` from `kalam schema ts`. With it, the client shows no stored rows that lack a column
+   * of the page's types, and `onSchemaChanges` also reports changes from before the page was opened.
+   */
+  schema?: AppSchema;
 }
 
 const noWrites: WriteLists = { pending: [], refused: [], unknown: [] };
@@ -55,11 +62,15 @@ const noWrites: WriteLists = { pending: [], refused: [], unknown: [] };
 const schemaWaitMs = 1000;
 /** Matches SQL that may end a membership. */
 const leavesGroup = /\b(leave|drop|alter)\s+group\b/i;
+/** Matches the codes of the errors that a request may get because the schema has changed. */
+const schemaErrors = /^((TABLE_|COLUMN_|NAMESPACE_)?NOT_FOUND|INVALID_(SQL|PARAMETER)|NOT_NULL_VIOLATION|TYPE_MISMATCH)$/;
 
 /** A client that also works without a network. Create one with {@link createOfflineClient}. */
 export class OfflineClient extends Client {
   /** @internal */
   writes = noWrites;
+  /** @internal */
+  readonly schemaWatch: SchemaWatch;
   private readonly writeChanges = new Listeners();
   private readonly host: Host;
   private readonly savedLogin: SavedLogin | undefined;
@@ -101,9 +112,13 @@ export class OfflineClient extends Client {
     const query = this.connection.query.bind(this.connection);
     this.connection.query = (request) => this.withRealKeys((real) => replaceInQuery(request, real))?.then(query) ?? query(request);
     this.connection.suspensions++; // until someone is signed in
+    this.schemaWatch = new SchemaWatch({
+      schema: options.schema, namespace: this.settings.namespace,
+      signedIn: async () => await this.host.session() !== undefined, ask: (sql, params) => this.askForSchema(sql, params),
+    });
     this.host = {
       connection: this.connection, logins: this.auth.changes, lives: new Set(), lists: new Set(),
-      checkGroups: () => this.checkGroups(),
+      checkGroups: () => this.checkGroups(), appSchema: options.schema, checkSchema: () => this.schemaWatch.hint(),
       session: async () => {
         await this.auth.loading;
         if (this.authors.hasOutsideTokens) await this.authors.identifySoon();
@@ -124,6 +139,7 @@ export class OfflineClient extends Client {
       this.session?.sender.wake();
       void this.session?.schemas.refreshAll(this.settings.namespace);
       this.checkGroups();
+      this.schemaWatch.hint();
     });
     super.resumeSignIn();
     this.followLogin();
@@ -245,6 +261,18 @@ export class OfflineClient extends Client {
     return this.writeChanges.add(() => listener(this.writes));
   }
 
+  /**
+   * Calls `listener` with the names of the tables, views and procedures whose columns or parameters differ from
+   * the page's, at once and whenever that list changes. Without the option `schema`, they are compared with the
+   * server's first answer. Returns a function that removes the listener.
+   *
+   * @example
+   * db.onSchemaChanges((names) => names.length > 0 && console.log("A new version is available."));
+   */
+  onSchemaChanges(listener: (names: readonly string[]) => void): () => void {
+    return this.schemaWatch.add(listener);
+  }
+
   /** @internal Reports whether a write with the label is waiting in any tab. */
   async hasPendingLabel(label: string): Promise<boolean> {
     await this.auth.loading;
@@ -358,6 +386,7 @@ export class OfflineClient extends Client {
     for (const live of this.host.lives) live.stop();
     this.closed = true;
     this.closing.abort();
+    this.schemaWatch.close();
     this.session?.close(clientClosed());
     this.session = undefined;
     for (const store of this.stores.values()) store.close();
@@ -391,7 +420,7 @@ export class OfflineClient extends Client {
     });
   }
 
-  /** Also notices when a request shows that the user has left a group. */
+  /** Also notices when a request shows that the user has left a group, or that the schema may have changed. */
   private async sendAsItIs<T>(call: Call, o: StatementOptions): Promise<Result<T>[]> {
     const { session } = this;
     try {
@@ -399,6 +428,7 @@ export class OfflineClient extends Client {
       if (leavesGroup.test((call.json as { sql?: string } | undefined)?.sql ?? "")) this.checkGroups();
       return results;
     } catch (thrown) {
+      if (schemaErrors.test(asError(thrown).code)) this.schemaWatch.hint();
       if (session && asError(thrown).code === "GROUP_NOT_FOUND") {
         const group = groupFor(o, this.settings);
         if (group === undefined) this.checkGroups();
@@ -461,7 +491,11 @@ export class OfflineClient extends Client {
       this.session = this.openSession(account);
     }
     if (account) this.session!.resume();
-    if (account && !(same && wasSignedIn)) for (const live of this.host.lives) void live.attach();
+    if (account && !(same && wasSignedIn)) {
+      for (const live of this.host.lives) void live.attach();
+      if (same) this.schemaWatch.hint();
+      else this.schemaWatch.userChanged();
+    }
     this.reportWrites();
   }
 

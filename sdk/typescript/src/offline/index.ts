@@ -1,4 +1,5 @@
 /** A client for apps on bad networks: ordered, optimistic writes, long lists, and rows on the device. */
+export type { AppSchema } from "./app-schema.js";
 export { createOfflineClient, OfflineClient, type OfflineOptions } from "./client.js";
 export type { List, ListOptions, ListState, OnListRows } from "./list.js";
 export { keyValueStore, type KeyValueStorage, type Store, type StoreChange } from "./store.js";

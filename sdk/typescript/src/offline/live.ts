@@ -9,6 +9,7 @@ import { Place } from "../place.js";
 import type { Rowset } from "../rowset.js";
 import { decoder, encodeParam, type Row } from "../values.js";
 import type { Json } from "../wire.js";
+import { RowType, type AppSchema } from "./app-schema.js";
 import type { Part } from "./cache.js";
 import { forgetGroup, forgetMixedResults } from "./group-rows.js";
 import { sameRow, type Overlay, type Removal } from "./overlay.js";
@@ -18,6 +19,7 @@ import type { Session } from "./session.js";
 import { parseQuery } from "./sql/statements.js";
 import { hasExpired, hasSubquery, predates, queryName, stampsOf, type Position, type StoredResult } from "./stored-result.js";
 import { TableLink, type Shape } from "./table-link.js";
+import { sourceOf } from "./tables/projection.js";
 import type { WireStatement } from "./temporary-keys.js";
 
 /** How long a query that has never run waits for the server, before it shows the device's rows if there are any. */
@@ -42,6 +44,9 @@ export interface Host {
   session(): Promise<Session | undefined>;
   /** Deletes the stored rows of the groups that the user is no longer in. */
   checkGroups(): void;
+  readonly appSchema: AppSchema | undefined;
+  /** Is called when the server's schema may have changed. */
+  checkSchema(): void;
   readonly logins: Listeners;
   readonly lives: Set<LocalLive>;
   readonly lists: Set<{ close(): void }>;
@@ -61,6 +66,8 @@ export class LocalLive extends Live {
   private name = "";
   private session: Session | undefined;
   private link: TableLink | undefined;
+  /** What the page's types say about the rows. It applies to those from the device, and not to the server's. */
+  private rowType: RowType | undefined;
   /** Aborts when the query stops, or starts for another user. */
   private attachment = new AbortController();
   private stopWatching: (() => void) | undefined;
@@ -139,8 +146,10 @@ export class LocalLive extends Live {
     }
     this.name = queryName(this.host.connection, statement.sql, { ...this.given, params: statement.params });
     if (this.link) Object.assign(this.link.options, { name: this.name, params: statement.params });
-    const saved = this.stores ? await session.cache.load<StoredResult>(this.name) : undefined;
+    let saved = this.stores ? await session.cache.load<StoredResult>(this.name) : undefined;
     if (signal.aborted) return;
+    const { rowType } = this;
+    if (saved && rowType && !(rowType.fitsColumns(saved.columns) && saved.rows.every((row) => rowType.fitsRow(row)))) saved = undefined;
     await this.link?.load(saved?.table !== undefined && this.fitsSchema(saved) ? saved.seq : undefined);
     if (signal.aborted) return;
     if (saved && hasExpired(saved, this.schema)) session.cache.remove(this.name);
@@ -193,6 +202,7 @@ export class LocalLive extends Live {
 
   protected override fail(error: KalamError): void {
     if (endsAccess(error)) this.forget(error);
+    this.host.checkSchema();
     this.showFinal(endsAccess(error) ? [] : this.result?.rows() ?? []);
     this.release();
     super.fail(error);
@@ -212,8 +222,12 @@ export class LocalLive extends Live {
       this.outdated = this.result;
       this.noteFloor();
       // The server may also give this reason when nothing was altered, so the table's id and version decide.
-      if (event.reason === "schema_changed") void this.session?.schemas.refreshAll();
+      if (event.reason === "schema_changed") {
+        void this.session?.schemas.refreshAll();
+        this.host.checkSchema();
+      }
     } else if (event.type === "schema") {
+      this.host.checkSchema();
       this.findSchema();
     } else if ("leftGroup" in event) {
       this.link?.overlay?.dropOwner(event.leftGroup);
@@ -249,8 +263,15 @@ export class LocalLive extends Live {
 
   private get shape(): Shape | undefined {
     const { restored, sub: { key, version } } = this;
-    const fitsSchema = this.fitsSchema({ version, ...restored });
+    const fitsSchema = this.fitsSchema({ version, ...restored }) && !this.hasNewerTypes;
     return this.result && { columns: this.columns, key: this.given.key ?? key, author: restored?.author, fitsSchema };
+  }
+
+  /** Whether the result has a column's new type, while the device's schema and its other rows still have the old one. */
+  private get hasNewerTypes(): boolean {
+    const { schema, link } = this;
+    if (!schema || !link || this.sub.version <= schema.version) return false;
+    return this.columns.some(({ name, data_type }) => (schema.column(sourceOf(link.options.query, name) ?? "")?.data_type ?? data_type) !== data_type);
   }
 
   private fitsSchema({ version, table, tableVersion = Infinity }: Pick<StoredResult, "version" | "table" | "tableVersion">): boolean {
@@ -317,6 +338,7 @@ export class LocalLive extends Live {
     const { namespace = settings.namespace, as: user = settings.as ?? session.account.id, lastRows, store } = this.given;
     const query = parseQuery(sql, { namespace, user, group: groupFor(this.given, settings) });
     this.unwatch();
+    this.rowType = this.host.appSchema && new RowType(this.host.appSchema, sql, namespace);
     this.readsOtherTables = Boolean(query?.joins) || hasSubquery(sql);
     const stops = [
       session.tables.deletedResults.add((name) => name === this.name && this.storeAgain()),
@@ -355,6 +377,7 @@ export class LocalLive extends Live {
     this.resuming = cursor !== undefined && !this.grown;
     this.sub.keyColumns = key;
     this.sub.version = version;
+    this.sub.schema = columns;
     this.sub.place = new Place(this.resuming ? cursor : undefined);
     if (groups) this.sub.place.groups = new Map(this.resuming ? groups : []);
     this.restored = { table: saved.table, tableVersion: saved.tableVersion, ...(saved.author !== undefined && { author: saved.author }) };
@@ -399,6 +422,7 @@ export class LocalLive extends Live {
     this.after("refresh", 0, () => {
       const overlay = this.result ? undefined : this.absorb();
       if (!overlay || overlay.options.table.loading) return; // the table notifies when it has been read
+      if (this.rowType?.fitsColumns(overlay.options.projection.columns) === false) return;
       const { rows } = overlay.result(true, { connected: false, upToDate: false });
       if (rows.length === 0 && !this.shown && this.answersLocally !== "always") return;
       this.columns = overlay.options.projection.columns;
@@ -437,8 +461,10 @@ export class LocalLive extends Live {
     return this.waitsForServer && !this.isConnected && this.given.optimistic !== false && Boolean(this.session?.outbox.pending.length);
   }
 
-  private present(rows: Row[], state: LiveState): void {
-    const { shown } = this;
+  private present(all: Row[], given: LiveState): void {
+    const { shown, rowType } = this;
+    const rows = rowType && given.stored ? all.filter((row) => rowType.fitsRow(row)) : all;
+    const state = rows.length < all.length ? { ...given, incomplete: true } : given;
     const hasNews = this.hasNews || state.incomplete !== this.shownIncomplete;
     if (!hasNews && shown?.length === rows.length && rows.every((row, i) => sameRow(row, shown[i]!))) return;
     this.shown = rows;

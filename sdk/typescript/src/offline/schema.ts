@@ -123,7 +123,7 @@ function foreignKey(tokens: Token[], table: string): ForeignKey {
   };
 }
 
-function parseColumn([first, ...tokens]: Token[], index: number, key: string[], tableCollation: string | undefined): ColumnSchema {
+export function parseColumn([first, ...tokens]: Token[], index: number, key: string[], tableCollation: string | undefined): ColumnSchema {
   const has = (word: string): boolean => find(tokens, word) < tokens.length;
   const declared = tokens[0]?.text ?? "";
   const args = split(tokens[1]?.inner ?? [], ",").flatMap(([arg]) => (arg ? [arg.text] : []));
