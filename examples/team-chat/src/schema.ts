@@ -458,3 +458,49 @@ export interface Schema<_Int64 = string> {
     | "chat.read_marks"
     | "read_marks";
 }
+
+/** For the option `schema` of `createOfflineClient`. It has only what every user can list. */
+export const schema = {
+  tables: {
+    "chat.imports": {
+      source: "TEXT NOT NULL",
+      group_id: "TEXT NOT NULL",
+    },
+    "chat.messages": {
+      id: "BIGINT NOT NULL",
+      sender: "TEXT",
+      sent_at: "TIMESTAMP NOT NULL",
+      text: "TEXT NOT NULL",
+      image: "FILE",
+      thread: "BIGINT",
+      edited: "BOOLEAN NOT NULL",
+      assistant: "ENUM('writing', 'done', 'failed')",
+      imported: "JSON",
+    },
+    "chat.presence": {
+      id: "BIGINT NOT NULL",
+      who: "TEXT",
+      typing: "BOOLEAN NOT NULL",
+    },
+    "chat.profiles": {
+      id: "INT NOT NULL",
+      name: "VARCHAR(50) NOT NULL",
+      avatar: "FILE",
+    },
+    "chat.reactions": {
+      message: "BIGINT NOT NULL",
+      emoji: "VARCHAR(8) NOT NULL",
+      who: "TEXT NOT NULL",
+    },
+    "chat.read_marks": {
+      group_id: "TEXT NOT NULL",
+      id: "BIGINT NOT NULL",
+    },
+    "chat.receipts": {
+      who: "TEXT NOT NULL",
+      message: "BIGINT NOT NULL",
+    },
+  },
+  procedures: {
+  },
+};

@@ -67,9 +67,29 @@ test("two commands give an app in which two users share a list", { skip: noBrows
   edit("app/schema.sql", "  CONSTRAINT", "  size TEXT NOT NULL DEFAULT 'small',\n  CHECK (title <> 'Nothing'),\n  CONSTRAINT");
   for (const page of [ana, ben]) await page.sees("Book the flights (small)");
   assert.match(project.read("app/src/schema.ts"), /size/);
+  assert.doesNotMatch(await ana.text(), /new version/);
+
+  // A migration that the page's types lack, as in production.
+  await ana.type("New task", "Rent a car");
+  const run = (sql) => project.run(0, "sh", "-c", `cd app && kalam -c "${sql}"`);
+  await run("ALTER TABLE app.tasks ADD COLUMN due DATE");
+  for (const page of [ana, ben]) await page.sees("A new version is available.");
+  await checkLayout(ana, "banner");
+  await ben.press("Later");
+  await ben.seesNo("new version");
+  await ana.run(() => (window.isOldPage = true));
+  await ana.press("Reload");
+  const draft = () => ana.run(() => !window.isOldPage && document.querySelector("[aria-label='New task']")?.value).catch(() => undefined);
+  assert.equal(await until(draft, "the draft after the reload"), "Rent a car");
+  await ana.sees("A new version is available."); // the page is still the old one
+  await run("ALTER TABLE app.tasks DROP COLUMN due");
+  await ana.seesNo("new version");
+
   await submit(ben, "New task", "Pack");
   await ana.sees("Pack (small)");
   await submit(ben, "New task", "Nothing");
+  await until(() => ben.run(() => document.querySelector("[aria-label='Not saved']")?.value === "Nothing"), "the refused text");
+  await checkLayout(ben, "refused");
   await ben.press("Dismiss");
   await ben.seesNo("Nothing");
   await ana.run(() => document.querySelector("[aria-label='Delete Pack']").click());

@@ -1,13 +1,14 @@
-import { useConnection, useWrites } from "@kalamdb/client/react";
+import { useConnection, useSchemaChanges, useWrites } from "@kalamdb/client/react";
 import { CircleAlert, CloudOff, TriangleAlert } from "lucide-react";
 import { useEffect } from "react";
 import { tableOf, textOf } from "../messages/sql";
 import { explain } from "../ui/states";
 
-/** Shows a lost connection, a failing store, and the writes that did not get through, so that no text is lost. */
+/** Shows a lost connection, a new release, a failing store, and the writes that did not get through, so that no text is lost. */
 export function Status() {
   const { connected, error } = useConnection();
   const { pending, refused, unknown, dismiss, retry, cancel } = useWrites();
+  const outdated = useSchemaChanges().length > 0;
   const waiting = pending.filter((write) => textOf(write) !== undefined).length;
   const stuck = connected ? pending.filter((write) => write.error) : [];
 
@@ -18,12 +19,23 @@ export function Status() {
     }
   }, [refused]);
 
+  function reload() {
+    const hasDraft = [...document.querySelectorAll("textarea")].some(({ value, readOnly }) => value && !readOnly);
+    const losesWork = hasDraft || pending.some((write) => write.inMemory);
+    if (!losesWork || confirm("What you have not sent yet will be lost. Reload anyway?")) location.reload();
+  }
+
   return (
     <aside className="status" aria-label="Status">
       {!connected && error && (
         <p className="offline" role="status">
           <CloudOff /> You are offline.{" "}
           {waiting === 0 ? "You can keep writing." : `Messages waiting to be sent: ${waiting}`}
+        </p>
+      )}
+      {outdated && (
+        <p className="offline" role="status">
+          A new version is available. <button onClick={reload}>Reload</button>
         </p>
       )}
       {pending.some((write) => write.inMemory && write.error) && (

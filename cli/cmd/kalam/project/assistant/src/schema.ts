@@ -333,3 +333,48 @@ export interface Procedures<_Int64 = string> {
     row: never;
   };
 }
+
+/** For the option `schema` of `createOfflineClient`. It has only what every user can list. */
+export const schema = {
+  tables: {
+    "app.chats": {
+      id: "BIGINT NOT NULL",
+      opening: "VARCHAR(80)",
+      title: "VARCHAR(80)",
+      asked_at: "DATETIME(3) NOT NULL",
+    },
+    "app.notes": {
+      id: "BIGINT NOT NULL",
+      title: "VARCHAR(200) NOT NULL",
+      done: "BOOLEAN NOT NULL",
+    },
+    "app.turns": {
+      id: "BIGINT NOT NULL",
+      chat: "BIGINT NOT NULL",
+      question: "VARCHAR(2000) NOT NULL",
+      file: "FILE",
+      answer: "TEXT NOT NULL",
+      parts: "JSON",
+      state: "ENUM('pending', 'done', 'cut', 'stopped', 'failed', 'capped') NOT NULL",
+      problem: "VARCHAR(64)",
+      stopping: "BOOLEAN NOT NULL",
+      cost: "INT NOT NULL",
+      meaning: "EMBEDDING(384)",
+      label: "VARCHAR(128)",
+      undone: "BOOLEAN NOT NULL",
+    },
+    "app.wallet": {
+      id: "INT NOT NULL",
+      credits: "INT NOT NULL",
+    },
+  },
+  procedures: {
+    "app.add_note": "note TEXT",
+    "app.ask": "prompt VARCHAR(2000)",
+    "app.delete_note": "note TEXT",
+    "app.erase": "turn BIGINT, chat_id BIGINT",
+    "app.list_notes": "",
+    "app.open_wallet": "",
+    "app.send": "prompt TEXT, chat_id BIGINT, attachment TEXT, replaces BIGINT",
+  },
+};

@@ -1,15 +1,27 @@
 import { useAuth } from "@kalamdb/client/react";
 import { useEffect, useState } from "react";
+import { db } from "./db";
 
-/** Keeps an unsent question for each chat. Its text survives a reload, until the tab is closed. */
+const prefix = "drafts of ";
+
+db.onAuth((user) => {
+  for (const key of Object.keys(sessionStorage)) if (key.startsWith(prefix) && key !== prefix + user?.id) sessionStorage.removeItem(key);
+});
+
+/** Keeps an unsent question for each chat. Its text survives a reload, until the user signs out or closes the tab. */
 export function useDraft(chat: string) {
-  const key = `drafts of ${useAuth().user?.id}`;
+  const key = prefix + useAuth().user?.id;
   const [texts, setTexts] = useState<Record<string, string>>(() => JSON.parse(sessionStorage.getItem(key) ?? "{}"));
   const [files, setFiles] = useState<Record<string, File | undefined>>({});
   useEffect(() => {
     sessionStorage.setItem(key, JSON.stringify(texts, (_, text) => (typeof text === "string" ? text.slice(0, 10_000) : text)));
-    return () => sessionStorage.removeItem(key); // at sign-out, but not at a reload
   }, [key, texts]);
+  useEffect(() => {
+    // A file does not survive a reload, so the browser asks first.
+    const ask = (event: Event) => Object.values(files).some(Boolean) && event.preventDefault();
+    addEventListener("beforeunload", ask);
+    return () => removeEventListener("beforeunload", ask);
+  }, [files]);
   return {
     text: texts[chat] ?? "",
     file: files[chat],

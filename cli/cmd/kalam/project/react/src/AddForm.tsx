@@ -1,8 +1,9 @@
-import { type SyntheticEvent, useState } from "react";
+import type { SyntheticEvent } from "react";
+import { useDraft } from "./useDraft";
 
-/** A text field that is emptied when it is submitted. */
-export function AddForm({ label, action, onAdd }: { label: string; action: string; onAdd: (text: string) => void }) {
-  const [text, setText] = useState("");
+/** A text field that is emptied when it is submitted. `name` identifies its draft. */
+export function AddForm({ name, label, action, onAdd }: { name: string; label: string; action: string; onAdd: (text: string) => void }) {
+  const [text, setText] = useDraft(name);
   function submit(event: SyntheticEvent) {
     event.preventDefault();
     if (text.trim()) onAdd(text.trim());

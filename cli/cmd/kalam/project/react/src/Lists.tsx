@@ -25,7 +25,7 @@ export function Lists() {
         <nav aria-label="Your lists">
           {lists.map(({ id, name }) => <a key={id} href={linkTo({ list: id })} aria-current={id === current?.id}>{name}</a>)}
         </nav>
-        <AddForm label="New list" action="Create" onAdd={createList} />
+        <AddForm name="list" label="New list" action="Create" onAdd={createList} />
         <Problem error={create.error ?? error} />
       </aside>
       <main key={current?.id ?? route.invite}>

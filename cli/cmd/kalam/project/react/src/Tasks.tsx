@@ -32,7 +32,7 @@ export function Tasks({ group, role }: { group: string; role: string | null }) {
   const canDelete = (addedBy: string) => role === "admin" || (canWrite && addedBy === user?.id);
   return (
     <>
-      {canWrite && <AddForm label="New task" action="Add" onAdd={addTask} />}
+      {canWrite && <AddForm name={`task in ${group}`} label="New task" action="Add" onAdd={addTask} />}
       <Problem error={tasks.error ?? matches.error} />
       <FailedWrites />
       <section className="card tasks">
@@ -55,12 +55,13 @@ export function Tasks({ group, role }: { group: string; role: string | null }) {
   );
 }
 
-/** Writes are queued on the device, so one can fail much later, even after a reload. */
+/** Writes are queued on the device, so one can fail much later, even after a reload. Their values are shown, so that no text is lost. */
 function FailedWrites() {
   const { refused, unknown, dismiss } = useWrites();
-  return [...refused, ...unknown].map(({ id, error }) => (
+  return [...refused, ...unknown].map(({ id, error, statements }) => (
     <div key={id} className="row">
       <Problem error={error} />
+      <textarea aria-label="Not saved" readOnly value={statements.flatMap(({ params }) => params).join("\n")} />
       <button onClick={() => dismiss(id)}>Dismiss</button>
     </div>
   ));

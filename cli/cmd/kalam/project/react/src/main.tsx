@@ -3,7 +3,7 @@ import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App";
 import { db } from "./db";
-import "./schema"; // reloads the page when kalam dev has changed the schema
+import { ReloadBanner } from "./ReloadBanner";
 import "./style.css";
 
 createRoot(document.getElementById("root")!).render(
@@ -12,4 +12,11 @@ createRoot(document.getElementById("root")!).render(
       <App />
     </KalamProvider>
   </StrictMode>,
+);
+
+// The banner has a root of its own, so that it stays if the app fails on rows of a newer schema.
+createRoot(document.getElementById("banner")!).render(
+  <KalamProvider client={db}>
+    <ReloadBanner />
+  </KalamProvider>,
 );

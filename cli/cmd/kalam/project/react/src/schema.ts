@@ -150,3 +150,17 @@ export interface Schema<_Int64 = string> {
     | "tasks";
   usersOnly: never;
 }
+
+/** For the option `schema` of `createOfflineClient`. It has only what every user can list. */
+export const schema = {
+  tables: {
+    "app.tasks": {
+      id: "BIGINT NOT NULL",
+      title: "VARCHAR(200) NOT NULL",
+      done: "BOOLEAN NOT NULL",
+      added_by: "TEXT NOT NULL",
+    },
+  },
+  procedures: {
+  },
+};
