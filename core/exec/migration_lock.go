@@ -214,12 +214,31 @@ func (r *run) waitOut(
 	} else {
 		r.session.End(refusal)
 	}
+	if !inTransaction && r.mayWriteBoundRow() {
+		return refusal
+	}
 	// A transaction waits too, or its client would use up its retries within milliseconds.
 	ended, err := r.x.awaitLock(ctx, r.id, lock, until)
 	if err != nil || ended && !inTransaction {
 		return err
 	}
 	return refusal
+}
+
+// mayWriteBoundRow reports whether a statement comes from a WebSocket and names only streams.
+// Clients send such writes by themselves, and retry them. Waiting would hold up the connection's
+// pings and subscriptions, so that the client would take it for dead.
+func (r *run) mayWriteBoundRow() bool {
+	if r.req.Session == nil || r.req.MySQL != nil || !writesRows(r.st.Kind) {
+		return false
+	}
+	tables, uses := r.x.Reader.Catalog.Snapshot(), plan.Summarize(r.st.Text).Uses()
+	for _, used := range uses.Tables {
+		if t, err := tables.Table(used.In(r.req.Namespace)); err != nil || t.Kind != ddl.StreamTable {
+			return false
+		}
+	}
+	return len(uses.Tables) > 0
 }
 
 // lockDeadline returns when a wait that starts now must end. It leaves time for the statement.

@@ -189,6 +189,24 @@ test("queued writes during a migration", async (t) => {
     assert.deepEqual([await texts("free"), await texts("m"), writes.refused, writes.unknown], ["0,2", "1,3", [], []]);
   });
 
+  await t.test("of a bound row don't hold up the connection's pings", async (t) => {
+    await server.sql("CREATE STREAM TABLE app.here (id INT PRIMARY KEY, text TEXT) WITH (TTL = '1m')");
+    const db = await new Device(t, server).login("ana", { pingIntervalMs: 2500 });
+    const view = watch(db, "SELECT * FROM here");
+    const [waits, losses] = [[], []];
+    const bind = (id) => db.bindRow("here", { id, text: "old" }, { onWait: ({ code }) => waits.push(`${id} ${code}`) });
+    const row = bind(1);
+    await view.shows("old");
+    db.onConnection((connected, error) => connected || losses.push(error));
+    await server.sql("ALTER NAMESPACE app SET (kalam_locked = 'here')");
+    row.set({ text: "new" });
+    bind(2);
+    await until(() => losses.length > 0 || [1, 2].every((id) => waits.includes(`${id} TRANSACTION_CONFLICT`)), "two refusals");
+    await server.sql("ALTER NAMESPACE app SET (kalam_locked = '')");
+    assert.deepEqual(losses, []);
+    await view.shows("new,old");
+  });
+
   await t.test("keep their content for the new page if the new schema refuses them", async (t) => {
     const device = new Device(t, server);
     const old = await device.login("ana", { schema: await generate(server) });
