@@ -3,6 +3,7 @@
 package migrationlock_test
 
 import (
+	"context"
 	"database/sql"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/doctor"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
@@ -342,4 +344,28 @@ func TestLock_mysql(t *testing.T) {
 		t.Error(err)
 	}
 	a.want("SELECT id FROM app.bo.people ORDER BY id", "[[2] [3]]")
+}
+
+func TestLock_doctor(t *testing.T) {
+	a := newApp(t, servertest.Start(t))
+	a.lock("people")
+	a.run("CREATE NAMESPACE closed WITH (kalam_closed = 'true')",
+		"ALTER TABLE notes ADD CONSTRAINT kalam_closed CHECK (FALSE AND id IS NULL)")
+	// The doctor's minute passes at once.
+	later := func(ctx context.Context, query string) ([][]string, error) {
+		res, err := a.root.SQL(ctx, strings.Replace(query, "NOW()", "NOW() + INTERVAL 1 MINUTE", 1))
+		if err != nil {
+			return nil, err
+		}
+		return res.Strings(), nil
+	}
+	_, now := a.server.Do(t, http.MethodGet, "/v1/api/doctor", nil, servertest.Root())
+	if got := string(now); strings.Contains(got, "left its lock") ||
+		!strings.Contains(got, "Namespace closed refuses") || !strings.Contains(got, "app.notes refuses") {
+		t.Errorf("got %s", got)
+	}
+	report, err := doctor.Examine(t.Context(), &doctor.Server{Query: later, Now: time.Now()})
+	if got := fmt.Sprint(report); err != nil || !strings.Contains(got, "left its lock on namespace app") {
+		t.Errorf("got %s, %v", got, err)
+	}
 }
