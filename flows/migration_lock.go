@@ -27,8 +27,8 @@ func (t *stream) checkUnlocked(r *run) error {
 // reported.
 const lockRecheck = time.Minute
 
-// awaitUnlock holds a run that has met a lock, until changed is closed. As in a paused flow, the run
-// keeps its lane but no place, and spends no attempt.
+// awaitUnlock holds a run that has met a lock, until changed is closed. As in a paused flow, the
+// run keeps its lane but no place, and spends no attempt.
 func (t *stream) awaitUnlock(ctx context.Context, r *run, changed <-chan struct{}) error {
 	if err := t.record(r); err != nil { // a lock may outlast the request ids of earlier steps
 		return err

@@ -18,7 +18,7 @@ import (
 // each table that was not locked before. It then fences those tables.
 //
 // A crash in between leaves them Unfenced, which recovery completes. A repeated request must not be
-// answered before that, so the write does not get its mark. Running the statement twice is harmless.
+// answered before that, so the write does not get its mark. A second run is harmless.
 func (s *steps) lockTables(
 	ctx context.Context, c *statement.Call, ns *ddl.Namespace, put writeset.Write,
 ) error {

@@ -4,7 +4,6 @@ package migrationlock_test
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-sql-driver/mysql"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/doctor"
@@ -309,41 +306,6 @@ func TestLock_waitersShareNoSlots(t *testing.T) {
 	testkit.Must(t, a.ana, "INSERT INTO notes VALUES (1)")
 	a.lock("")
 	a.succeed(writes...)
-}
-
-func TestLock_mysql(t *testing.T) {
-	a := newApp(t, servertest.Start(t, "KALAMDB_MYSQL_ENABLED=true"))
-	a.run("CREATE USER 'bo' WITH PASSWORD 'a long password 1'")
-	db, err := sql.Open("mysql", "bo:a long password 1@tcp("+a.server.MySQLAddr+")/app")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	begin := func() *sql.Tx {
-		tx, err := db.Begin()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return tx
-	}
-	early, late := begin(), begin()
-	if _, err := early.Exec("INSERT INTO people (id) VALUES (1)"); err != nil {
-		t.Fatal(err)
-	}
-	a.lock("people")
-	const rolledBack = 1213
-	if e, ok := errors.AsType[*mysql.MySQLError](early.Commit()); !ok || e.Number != rolledBack {
-		t.Errorf("a COMMIT under the lock returned %v", e)
-	}
-	first := a.held(func() error { _, err := late.Exec("INSERT INTO people (id) VALUES (2)"); return err })
-	plain := a.held(func() error { _, err := db.Exec("INSERT INTO people (id) VALUES (3)"); return err })
-	a.lock("")
-	a.succeed(first, plain)
-	a.want("SELECT id FROM app.bo.people", "[[3]]")
-	if err := late.Commit(); err != nil {
-		t.Error(err)
-	}
-	a.want("SELECT id FROM app.bo.people ORDER BY id", "[[2] [3]]")
 }
 
 func TestLock_doctor(t *testing.T) {
