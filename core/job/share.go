@@ -28,6 +28,13 @@ func (a *actor) reserved() bool {
 	return !a.ordinary() && (a.kind.Name == Backup || a.kind.Name == Restore)
 }
 
+// migrates reports whether the job is a dba's change of all rows of a table. A migration holds the
+// app's writes while it waits for such a job.
+func (a *actor) migrates() bool {
+	return a.role == ident.RoleDBA &&
+		slices.Contains([]string{Rewrite, "insert", "update", "delete"}, a.kind.Name)
+}
+
 // checkRoomLocked refuses a new job if the queue, or its owner's share of it, is full.
 func (m *Manager) checkRoomLocked(a *actor) error {
 	var own, ownWaiting int
@@ -60,8 +67,8 @@ func (m *Manager) checkRoomLocked(a *actor) error {
 }
 
 // mayRunLocked reports whether there is a turn for a job. A user or a storage leaves one turn to
-// the others, and an operator's backup or restore does not wait for ordinary jobs.
-// A split takes no turn.
+// the others, and an operator's backup or restore does not wait for ordinary jobs. Nor does a
+// migration wait for other kinds of jobs; these share one extra turn. A split takes no turn.
 func (m *Manager) mayRunLocked(a *actor) bool {
 	running := m.running
 	if split := m.owners[key{Split, 0}]; split != nil && split.holding {
@@ -71,10 +78,10 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 	case a.kind.Name == Split:
 		return true
 	case !a.begun && m.opts.Held != nil && m.opts.Held(a.kind.Name),
-		running >= m.opts.Running && !a.reserved():
+		running >= m.opts.Running && !a.reserved() && !a.migrates():
 		return false
 	}
-	var own, ordinary, sameStorage int
+	var own, ordinary, migrating, sameStorage int
 	for _, other := range m.owners {
 		if other.holding && other.rec.Owner == a.rec.Owner {
 			own++
@@ -82,12 +89,16 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 		if other.holding && other.ordinary() {
 			ordinary++
 		}
+		if other.holding && other.migrates() {
+			migrating++
+		}
 		if other.holding && a.storage != "" && other.storage == a.storage {
 			sameStorage++
 		}
 	}
 	if running >= m.opts.Running {
-		return running == m.opts.Running && ordinary > 0
+		return running == m.opts.Running &&
+			(a.reserved() && ordinary > 0 || a.migrates() && migrating == 0)
 	}
 	share := max(1, m.opts.Running-1)
 	return sameStorage < share && (a.role != ident.RoleUser || own < share)

@@ -88,3 +88,20 @@ func TestManager_aUserLeavesATurn(t *testing.T) {
 		}
 	})
 }
+
+func TestManager_aMigrationGetsAnExtraTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate()
+		m := open(t, newMemory(), job.Options{Running: 1},
+			g.kind(job.Flush, true), g.kind("insert", true), g.kind("update", true), g.kind(job.Rewrite, true))
+		for _, c := range []struct {
+			role    ident.Role
+			kind    string
+			running int
+		}{{ident.RoleDBA, job.Flush, 1}, {ident.RoleService, "insert", 1}, {ident.RoleDBA, "update", 2}, {ident.RoleDBA, job.Rewrite, 2}} {
+			if _, err := startAs(t, m, ident.UserID(c.role), c.role, c.kind, 1); err != nil || m.AtWork() != c.running {
+				t.Errorf("after the %s of a %s, %d jobs run: %v", c.kind, c.role, m.AtWork(), err)
+			}
+		}
+	})
+}

@@ -101,7 +101,8 @@ var tiersSettings = []Setting{
 		field: func(c *Config) any { return &c.Retention.Topics }},
 
 	{Section: "jobs", Key: "running", Default: "2", Min: 1, Max: 64,
-		Doc:   "Maximum number of jobs that run at the same time.",
+		Doc: "Maximum number of jobs that run at the same time. A dba's backup, restore, ALTER TABLE " +
+			"or write for all owners may run in addition.",
 		field: func(c *Config) any { return &c.Jobs.Running }},
 	{Section: "jobs", Key: "queue", Default: "1000", Min: 1,
 		Doc: "Maximum number of queued jobs, of which one user or service gets at most three " +

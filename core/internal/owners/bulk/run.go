@@ -18,10 +18,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 const (
-	ownersAtOnce   = 8 // whose steps share a sync of the log
+	// The steps of one round share a sync of the log. A round has the rows of at most stepsAtOnce
+	// full steps, so small owners can be more.
+	stepsAtOnce    = 8
+	ownersAtOnce   = 64
 	maxNamedErrors = 5 // owners whose errors the job reports
 	deletesAtOnce  = 500
 	stopTimeout    = 10 * time.Second
@@ -137,6 +141,8 @@ type shardRun struct {
 	source  Source
 	tables  *system.Tables
 	done    summary
+	// readsOthers is set if a step reads other tables too, so that its size is unknown.
+	readsOthers bool
 }
 
 func (j *Jobs) runShard(
@@ -146,8 +152,12 @@ func (j *Jobs) runShard(
 	if err != nil {
 		return err
 	}
+	use, err := j.useOf(&req.Job)
+	if err != nil {
+		return err
+	}
 	r := &shardRun{Jobs: j, id: s, request: &req.Job, key: req.Job.Params[paramKey],
-		source: source, tables: j.opts.Tables.On(s)}
+		source: source, tables: j.opts.Tables.On(s), readsOthers: len(use.Reads) > 0}
 	if err := r.tables.Tell(ctx, catalog.KeptCheckpoints); err != nil {
 		return err
 	}
@@ -240,11 +250,19 @@ func (r *shardRun) nextOwners(after ident.UserID) (owners []ident.UserID, err er
 	}
 	v := db.View()
 	defer v.Release()
-	for len(owners) < ownersAtOnce {
+	for steps := 0.0; steps <= stepsAtOnce-1 && len(owners) < ownersAtOnce; {
 		if after, err = gather.NextOwner(v, part, after); err != nil || after == "" {
 			break
 		}
 		owners = append(owners, after)
+		filled := 1.0
+		if !r.readsOthers {
+			rows := table.Table{Part: part}.Headers(v, after, table.Span{})
+			if _, filled, err = measureStep(rows, stepRows); err != nil {
+				break
+			}
+		}
+		steps += filled
 	}
 	return owners, err
 }

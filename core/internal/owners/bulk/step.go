@@ -92,7 +92,8 @@ func (s *Step) Open(v *store.View, t Tables, writable bool) (*table.Span, error)
 	if s.stored, err = kept.Get(db, v, s.name(), &s.after); err != nil {
 		return nil, err
 	}
-	s.after.Rows = max(s.after.Rows, s.rows)
+	s.rows = max(s.after.Rows, s.rows) // an earlier attempt may have done more
+	s.after.Rows = s.rows
 	keys := &table.Span{Lo: s.from}
 	if bytes.Compare(s.after.Next, keys.Lo) > 0 {
 		keys.Lo = s.after.Next
@@ -112,15 +113,23 @@ func (s *Step) Open(v *store.View, t Tables, writable bool) (*table.Span, error)
 		return nil, errTableGone
 	}
 	rows := table.Table{Part: part}.Headers(v, s.Owner, *keys)
-	for count, size := 0, 0; rows.Next(); count++ {
-		if count >= s.limit || size >= stepBytes {
-			keys.Hi = bytes.Clone(rows.PK())
+	keys.Hi, _, err = measureStep(rows, s.limit)
+	s.after.Next = keys.Hi
+	return keys, err
+}
+
+// measureStep reads the rows of one step, and closes rows. It returns the first key that is left,
+// or nil, and which part of a full step they are.
+func measureStep(rows *table.Rows, limit int) (next []byte, filled float64, _ error) {
+	count, size := 0, 0
+	for ; rows.Next(); count++ {
+		if count >= limit || size >= stepBytes {
+			next = bytes.Clone(rows.PK())
 			break
 		}
 		size += len(rows.Present().Payload)
 	}
-	s.after.Next = keys.Hi
-	return keys, rows.Close()
+	return next, min(1, max(float64(count)/stepRows, float64(size)/stepBytes)), rows.Close()
 }
 
 // Checkpoint returns what must be committed together with the changes to so many rows.
