@@ -129,6 +129,21 @@ func bobInTeam() engine.Identity {
 	return bob
 }
 
+func TestFlowTool_defaults(t *testing.T) {
+	t.Parallel()
+	s, alice := openSearcher(t, nil), user("alice")
+	s.run(root, "CREATE OR REPLACE FLOW shop.search ON RUN (q TEXT, n INT DEFAULT 3) DO (SELECT EVENT.q AS q, EVENT.n AS n)")
+	s.provider.Script(modeltest.Reply{ToolCalls: searches(`{"q":"a"}`, `{"q":"b","n":null}`)}, modeltest.Reply{Text: []string{"done"}})
+	s.search(alice, 1, "anything")
+	s.await("the model gets the results", func() bool { return len(s.provider.Requests()) == 2 })
+	got := s.provider.Requests()[1].Body
+	for _, want := range []string{`"required":["q"]`, "omit it for the default", `n\":3`, `n\":null`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the model's request lacks %s: %s", want, got)
+		}
+	}
+}
+
 func TestFlowTool_argumentsAndResults(t *testing.T) {
 	t.Parallel()
 	s, alice := openSearcher(t, nil), user("alice")

@@ -22,6 +22,7 @@ type field struct {
 	Name     string   `json:"name"`
 	Types    []string `json:"types"`
 	Nullable bool     `json:"nullable"`
+	Optional bool     `json:"optional"`
 }
 
 func readProcedures(ctx context.Context, c *client.Client, namespace string) ([]procedure, error) {
@@ -70,14 +71,20 @@ func arguments(parameters []field) string {
 		return "[]"
 	}
 	var positions, names []string
-	for _, p := range parameters {
+	for i, p := range parameters {
 		c := Column{Type: strings.Join(p.Types, ""), Nullable: p.Nullable}
 		byName := accepted(c)
 		if c.kind() == value.JSON { // by name, a string stays a string
 			byName = jsonType
 		}
-		positions = append(positions, accepted(c))
-		names = append(names, property(p.Name)+": "+byName)
+		position, name := accepted(c), property(p.Name)
+		if p.Optional {
+			name += "?"
+		}
+		if !slices.ContainsFunc(parameters[i:], func(f field) bool { return !f.Optional }) {
+			position = "(" + position + ")?"
+		}
+		positions, names = append(positions, position), append(names, name+": "+byName)
 	}
 	return "[" + strings.Join(positions, ", ") + "] | { " + strings.Join(names, "; ") + " }"
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
@@ -48,7 +49,11 @@ func (r *restoring) requireReleases(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	params, err := r.declaredParams()
+	if err != nil {
+		return err
+	}
+	return procedure.RequireRelease(ctx, r.Tables, params)
 }
 
 // documents restores erasures, accounts, groups, the audit log, and the notes on files that rows

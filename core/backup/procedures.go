@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -74,6 +75,42 @@ func (p *procedureSet) prepare() error {
 		"service or dba here", orphans)
 	p.added[catalog.KeptProcedures] = len(p.restored)
 	return nil
+}
+
+// declaredParams returns the parameters of the procedures and flows in the scope of the restore.
+func (r *restoring) declaredParams() (params []ast.ProcedureParam, _ error) {
+	for _, k := range []*catalog.Kept{catalog.KeptProcedures, catalog.KeptFlows} {
+		docs, err := r.docs(k)
+		if err != nil {
+			return nil, err
+		}
+		for _, rec := range docs {
+			var d struct {
+				procedure.Definition // of which a flow has only the names
+				ast.FlowSource
+				Past []ast.FlowSource
+			}
+			if err := k.Decode(rec, &d); err != nil {
+				return nil, err
+			}
+			if ns := r.Scope.Namespace; ns != "" && d.Namespace != ns {
+				continue
+			}
+			if k == catalog.KeptProcedures {
+				program, err := d.Compile()
+				if err != nil {
+					return nil, err
+				}
+				params = append(params, program.Params...)
+			}
+			for _, version := range append(d.Past, d.FlowSource) {
+				if version.Signature != nil {
+					params = append(params, version.Signature.Params...)
+				}
+			}
+		}
+	}
+	return params, nil
 }
 
 // restrictCopy is restrictCopies for a procedure. One that was replaced or dropped keeps no grant,

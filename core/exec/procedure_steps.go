@@ -181,9 +181,13 @@ func (c *invocation) bindArgs(args []argument) error {
 			args[i] = argument{Value: v, fromJSON: true}
 		}
 	}
-	if len(args) != len(params) {
-		return fault.New(fault.InvalidParameter, "wrong number of arguments: expected %d (%s), got %d",
-			len(params), c.procedure.Signature(), len(args))
+	defaults, err := c.procedure.OmittedArguments(len(args))
+	if err != nil {
+		return err
+	}
+	args = slices.Clip(args) // another attempt may find other defaults
+	for _, v := range defaults {
+		args = append(args, argument{Value: v})
 	}
 	c.params = make(map[string]value.Value, len(params))
 	for i, param := range params {

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -156,7 +157,7 @@ func (p *parser) procedureOptions(n *ast.CreateProcedure) error {
 	}
 }
 
-// procedureParam reads [IN] name type, and adds it to n.
+// procedureParam reads [IN] name type [DEFAULT literal], and adds it to n.
 func (p *parser) procedureParam(n *ast.CreateProcedure) error {
 	if p.is("OUT") || p.is("INOUT") {
 		return p.unsupported("%s parameters are not supported; return values with the last step",
@@ -182,8 +183,27 @@ func (p *parser) procedureParam(n *ast.CreateProcedure) error {
 	if err != nil {
 		return err
 	}
-	n.Params = append(n.Params, ast.ProcedureParam{Name: name, Type: t, TypeText: p.textFrom(first)})
+	param := ast.ProcedureParam{Name: name, Type: t, TypeText: p.textFrom(first)}
+	if p.accept("DEFAULT") {
+		if param.Default, err = p.paramDefault(&param); err != nil {
+			return err
+		}
+	}
+	n.Params = append(n.Params, param)
 	return nil
+}
+
+// paramDefault reads a literal or NULL. A function is refused, because a call must have the same
+// arguments when it is approved, run and repeated.
+func (p *parser) paramDefault(param *ast.ProcedureParam) (*ddl.Default, error) {
+	at := p.i
+	d, err := (&tableBuilder{parser: p}).defaultValue(param.Type)
+	if fault.Is(err, fault.Unsupported) || err == nil && d.Func != "" {
+		return nil, p.at(at, fault.New(fault.Unsupported, "the DEFAULT of parameter %s must be a "+
+			"literal or NULL; for a computed value, use DEFAULT NULL and COALESCE(%[1]s, ...) in the "+
+			"steps", param.Name))
+	}
+	return d, err
 }
 
 const maxProcedureParams = 64

@@ -13,7 +13,7 @@ const (
 var (
 	createProcedureInfo = KindInfo{Area: areaProcedure, Text: "CREATE PROCEDURE", Class: Schema,
 		Who: whoMakers,
-		Form: "CREATE [OR REPLACE] PROCEDURE [ns.]p ([name type, ...]) " +
+		Form: "CREATE [OR REPLACE] PROCEDURE [ns.]p ([name type [DEFAULT literal], ...]) " +
 			"[SQL SECURITY DEFINER | INVOKER] [COMMIT ON RETURN] [COMMENT 'text'] " +
 			"DO (step; ...) where a step is " +
 			"[STEP name] SELECT | INSERT | UPDATE | DELETE | REPLACE ..., or RAISE message [WHEN condition]",

@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -55,4 +56,39 @@ func TestRelease_singleServer(t *testing.T) {
 			t.Errorf("after CLUSTER UPGRADE: %v", err)
 		}
 	}
+}
+
+func TestRelease_parameterDefaults(t *testing.T) {
+	t.Parallel()
+	const (
+		create  = "CREATE PROCEDURE n.p(a INT DEFAULT 7) DO (SELECT a)"
+		restore = "RESTORE NAMESPACE n AS back FROM STORAGE safe"
+	)
+	root := enginetest.Root
+	f := enginetest.New(t, t.TempDir(), engine.Options{RootPassword: "long enough"})
+	f.Run(root, "CREATE NAMESPACE n; CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	f.Run(root, create)
+	runJob := func(sql string) string {
+		row := f.Run(root, sql).Rows[0]
+		return f.Rows(root, enginetest.WaitFor(row[len(row)-1].Str()))
+	}
+	runJob("BACKUP NAMESPACE n TO STORAGE safe")
+	f.Run(root, "DROP PROCEDURE n.p")
+	f.Close()
+	if err := enginetest.SetBarrier(f.Dir, upgrade.Minimum); err != nil {
+		t.Fatal(err)
+	}
+	f.Open()
+	for _, got := range []string{
+		fmt.Sprint(f.Fails(root, fault.Unsupported, create)),
+		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN (a INT DEFAULT 7) DO (SELECT 1)")),
+		runJob(restore),
+	} {
+		if !strings.Contains(got, "CLUSTER UPGRADE") {
+			t.Errorf("before the upgrade: %s", got)
+		}
+	}
+	f.Run(root, "CLUSTER UPGRADE")
+	runJob(restore)
+	f.Want(root, "7", "CALL back.p()")
 }

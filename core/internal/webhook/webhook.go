@@ -76,10 +76,10 @@ func All(db *store.DB) (all []Definition, err error) {
 // is refused because a sender has no rights of its own, and lending it a dba's would hand them to
 // any service that may replace the procedure.
 func CheckProcedure(name string, p *procedure.Program) error {
-	if len(p.Params) != 1 ||
+	if len(p.Params) == 0 || p.MinArguments() > 1 ||
 		p.Params[0].Type.Kind != value.JSON && p.Params[0].Type.Kind != value.Text {
 		return fault.New(fault.InvalidParameter, "procedure %s does not take exactly one JSON "+
-			"parameter; define it as %[1]s(body JSON)", name)
+			"parameter; define it as %[1]s(body JSON), and give any other parameter a DEFAULT", name)
 	}
 	if p.Invoker {
 		return fault.New(fault.InvalidParameter, "procedure %s has SQL SECURITY INVOKER, but its "+

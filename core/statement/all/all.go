@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
@@ -63,6 +64,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -234,7 +237,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		}),
 		backups.Statements(p.Backups),
 		explain.Statements(p.Hub),
-		flows.Statements(p.Flows, p.Upkeep),
+		p.flowStatements(),
 		jobs.Statements(p.Jobs),
 		jobs.SplitStatement(p.StartSplit),
 		livequeries.Statements(p.Hub),
@@ -258,6 +261,24 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		storages.WithBackupWarnings(storages.Statements(p.Storages, changes), p.Backups),
 		topics.CheckedStatements(p.topics, p.Auth),
 	})
+}
+
+// flowStatements returns the statements about flows, with the release gate, which their own module
+// can't reach.
+func (p *Parts) flowStatements() statement.Table {
+	table := flows.Statements(p.Flows, p.Upkeep)
+	row := table[dialect.CreateFlow]
+	create := row.Change
+	row.Change = func(ctx context.Context, c *statement.Call) (string, error) {
+		if n, ok := c.Statement.Node.(*ast.CreateFlow); ok && n.Signature != nil {
+			if err := procedure.RequireRelease(ctx, p.Tables, n.Signature.Params); err != nil {
+				return "", err
+			}
+		}
+		return create(ctx, c)
+	}
+	table[dialect.CreateFlow] = row
+	return table
 }
 
 // followFlows has flows and topics be read again that a change of the schema has dropped.

@@ -20,7 +20,7 @@ export interface TypedCall<T> extends TypedQuery<T> {
 
 /** Builds a call of one of the procedures `P`, with its arguments by position or by name. */
 export type CallBuilder<P extends Record<keyof P, { args: unknown; row: unknown }>> = <N extends keyof P & string>(
-  procedure: N, ...args: [] extends P[N]["args"] ? [args?: []] : [args: P[N]["args"]]
+  procedure: N, ...args: [] extends P[N]["args"] ? [args?: P[N]["args"]] : [args: P[N]["args"]]
 ) => TypedCall<P[N]["row"]>;
 
 /** Returns a function that builds typed calls. `P` is the interface `Procedures` from `kalam schema ts`. */

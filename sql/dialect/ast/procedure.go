@@ -37,6 +37,8 @@ type ProcedureParam struct {
 	Name     string // in lower case
 	Type     ddl.Type
 	TypeText string // as written
+	// Default is a literal or NULL for a call that omits the argument. It is nil if that is required.
+	Default *ddl.Default `json:",omitempty"`
 }
 
 // ProcedureStep is a step of a procedure. Either SQL or Raise is set.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -114,8 +115,15 @@ func (*Service) DescribeTool(name, comment string, params []ast.ProcedureParam) 
 ) {
 	properties, required := make(map[string]any), []string{}
 	for i := range params {
-		properties[params[i].Name] = schemaOf(&params[i])
-		required = append(required, params[i].Name)
+		schema := schemaOf(&params[i])
+		properties[params[i].Name] = schema
+		if d := params[i].Default; d == nil {
+			required = append(required, params[i].Name)
+		} else { // in words, because not every provider accepts the keyword "default"
+			about, _ := schema["description"].(string)
+			schema["description"] = strings.TrimPrefix(about+"; omit it for the default, "+
+				fault.Excerpt(d.SQL(), 64), "; ")
+		}
 	}
 	tool = modelapi.Tool{Name: name, Description: comment}
 	tool.Parameters, err = json.Marshal(

@@ -2,14 +2,18 @@ package procedure
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -22,7 +26,8 @@ func DecodingSize(object value.Value) int64 {
 }
 
 // NamedArguments returns the members of a JSON object in the order of the parameters. Strings are
-// returned as text, and still have to be converted to their parameters' types.
+// returned as text, and still have to be converted to their parameters' types. A parameter without
+// a member gets its default.
 func (p *Program) NamedArguments(object value.Value) ([]value.Value, error) {
 	var text []byte
 	if k := object.Kind(); k == value.Text || k == value.JSON {
@@ -55,11 +60,58 @@ func (p *Program) NamedArguments(object value.Value) ([]value.Value, error) {
 		}
 		given[i] = true
 	}
-	if i := slices.Index(given, false); i >= 0 {
-		return nil, fault.New(fault.InvalidParameter, "argument %s is missing; send a value or null "+
-			"for each parameter (%s)", p.Params[i].Name, p.Signature())
+	for i, param := range p.Params {
+		if given[i] {
+			continue
+		}
+		if param.Default == nil {
+			return nil, fault.New(fault.InvalidParameter, "argument %s is missing; send a value or null "+
+				"for each parameter that has no default (%s)", param.Name, p.Signature())
+		}
+		var err error
+		if args[i], err = param.Default.Literal(param.Type); err != nil {
+			return nil, err
+		}
 	}
 	return args, nil
+}
+
+// MinArguments returns how many arguments a call by position needs.
+func (p *Program) MinArguments() int {
+	n := len(p.Params)
+	for n > 0 && p.Params[n-1].Default != nil {
+		n--
+	}
+	return n
+}
+
+// OmittedArguments returns the defaults that complete a call with n arguments by position.
+func (p *Program) OmittedArguments(n int) (defaults []value.Value, _ error) {
+	if least, most := p.MinArguments(), len(p.Params); n < least || n > most {
+		expected := strconv.Itoa(most)
+		if least < most {
+			expected = strconv.Itoa(least) + " to " + expected
+		}
+		return nil, fault.New(fault.InvalidParameter,
+			"wrong number of arguments: expected %s (%s), got %d", expected, p.Signature(), n)
+	}
+	for _, param := range p.Params[n:] {
+		v, err := param.Default.Literal(param.Type)
+		if err != nil {
+			return nil, err
+		}
+		defaults = append(defaults, v)
+	}
+	return defaults, nil
+}
+
+// RequireRelease refuses the parameters of a procedure or flow if one has a default, as long as
+// release 0.5 may have to read them.
+func RequireRelease(ctx context.Context, t *system.Tables, params []ast.ProcedureParam) error {
+	if !slices.ContainsFunc(params, func(p ast.ProcedureParam) bool { return p.Default != nil }) {
+		return nil
+	}
+	return upgrade.Release06.Require(ctx, t, "a DEFAULT for a parameter")
 }
 
 // ConvertArgument converts a value to the type of parameter i. In JSON, BYTES are base64.

@@ -189,11 +189,14 @@ func (p *Program) NamesNamespace(ns ident.NamespaceID) bool {
 	})
 }
 
-// Signature returns the parameters with their types, such as "item TEXT, n INT".
+// Signature returns the parameters with their types and defaults, such as "item TEXT, n INT".
 func (p *Program) Signature() string {
 	list := make([]string, len(p.Params))
 	for i, param := range p.Params {
 		list[i] = param.Name + " " + param.TypeText
+		if param.Default != nil {
+			list[i] += " DEFAULT " + fault.Excerpt(param.Default.SQL(), 64)
+		}
 	}
 	return strings.Join(list, ", ")
 }

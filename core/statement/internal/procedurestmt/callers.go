@@ -3,6 +3,7 @@ package procedurestmt
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
@@ -13,9 +14,9 @@ type callerFinder interface {
 	Callers(id session.Identity, procedure string) []dependant.Call
 }
 
-// warnOfCallers names the flows that call a procedure with another number of arguments than params,
-// which is -1 if the procedure is dropped.
-func (p *Parts) warnOfCallers(c *statement.Call, name string, params int) {
+// warnOfCallers names the flows that call a procedure with a number of arguments that next
+// does not take. next is nil if the procedure is dropped.
+func (p *Parts) warnOfCallers(c *statement.Call, name string, next *procedure.Program) {
 	if p.Schema.Rewriter == nil {
 		return
 	}
@@ -24,11 +25,12 @@ func (p *Parts) warnOfCallers(c *statement.Call, name string, params int) {
 		return
 	}
 	cause := "procedure " + name + " has a different number of parameters"
-	if params < 0 {
+	if next == nil {
 		cause = "procedure " + name + " does not exist"
 	}
 	calls := slices.DeleteFunc(flows.Callers(c.ID, name), func(call dependant.Call) bool {
-		return call.Args == params || call.ByName && params >= 0
+		return next != nil &&
+			(call.ByName || call.Args >= next.MinArguments() && call.Args <= len(next.Params))
 	})
 	warn(c, dependant.BrokenCalls(calls, cause)...)
 }

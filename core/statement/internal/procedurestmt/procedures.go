@@ -108,6 +108,9 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateProc
 			}
 			verb = "replaced"
 		}
+		if err := procedure.RequireRelease(ctx, t, n.Params); err != nil {
+			return "", err
+		}
 		d.Text, d.By, d.Defined = n.Definition, c.ID.Caller, t.Clock.Now()
 		d.CommitOnReturn = n.CommitOnReturn
 		if err := p.check(ctx, c, n, &d.Definition); err != nil {
@@ -116,7 +119,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateProc
 		if err := p.checkForVisitors(c, &d.Definition); err != nil {
 			return "", err
 		}
-		p.warnOfCallers(c, d.FullName(), len(n.Params))
+		p.warnOfCallers(c, d.FullName(), &procedure.Program{Params: n.Params})
 		if err := p.warnOfWebhooks(c, &d.Definition, false); err != nil {
 			return "", err
 		}
@@ -138,7 +141,7 @@ func (p *Parts) drop(ctx context.Context, c *statement.Call, n *ast.DropProcedur
 		if err := p.mayChange(c, d); err != nil {
 			return "", err
 		}
-		p.warnOfCallers(c, d.FullName(), -1)
+		p.warnOfCallers(c, d.FullName(), nil)
 		if err := p.warnOfWebhooks(c, &d.Definition, true); err != nil {
 			return "", err
 		}

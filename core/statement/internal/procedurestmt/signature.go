@@ -24,6 +24,7 @@ type field struct {
 	Name     string   `json:"name"`
 	Types    []string `json:"types"` // two, if a NULL argument changes the type
 	Nullable bool     `json:"nullable"`
+	Optional bool     `json:"optional,omitempty"` // a parameter with a default
 }
 
 // typesOf returns the column types of SHOW PROCEDURES. Users are not told the result's columns,
@@ -37,7 +38,8 @@ func (p *Parts) typesOf(
 	}
 	types.Parameters = make([]field, len(program.Params))
 	for i, param := range program.Params {
-		types.Parameters[i] = field{Name: param.Name, Types: []string{param.Type.SQL()}, Nullable: true}
+		types.Parameters[i] = field{Name: param.Name, Types: []string{param.Type.SQL()}, Nullable: true,
+			Optional: param.Default != nil}
 	}
 	if engine, ok := p.SQL.(describer); ok && c.ID.Role != ident.RoleUser {
 		rights := c.Rights()

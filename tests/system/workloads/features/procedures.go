@@ -38,6 +38,8 @@ func procedures(root *actor) script {
 			ana.refuses("UNSUPPORTED", "BEGIN; CALL @.bill(); ROLLBACK")
 			ana.exec("CALL @.bill()")
 			ana.expect(0, "SELECT COUNT(*) FROM @.receipts")
+			root.exec("CREATE OR REPLACE PROCEDURE @.bill(n INT DEFAULT 7) DO (SELECT n)")
+			ana.expect(7, "CALL @.bill()")
 			root.exec("DROP PROCEDURE @.pay")
 			root.refuses("NOT_FOUND", "CALL @.pay(1)")
 		},
