@@ -71,6 +71,10 @@ func TestExamine(t *testing.T) {
 		{name: "definitions of release 0.2", rows: map[string][][]string{"system.upgrade_warnings": {
 			{"check", "a.t.c", "false", "it rounds", "ALTER TABLE a.t"}, {"flow", "a.f", "true", "no", ""}}},
 			want: []string{"urgent old definitions: The flow a.f is", "soon old definitions: The check a.t.c is"}},
+		{name: "repeated ids", rows: map[string][][]string{
+			"c.repeated_id": {{"a", "t", "USER", "bad", "12"}, {"a", "t", "USER", "repaired", "13"}},
+			"FROM `a`.*.`t` WHERE `bad` = '12' LIMIT 2": {{"1"}, {"1"}}},
+			want: []string{"soon repeated ids: Rows of a.t share one id in column bad"}},
 		{name: "a way around a REVOKE, without sign-up", rows: map[string][][]string{"stranger_access": {
 			{"table", "a.t", "own groups", "SELECT, INSERT", "INSERT is revoked"}}},
 			want: []string{"soon strangers: In a.t, INSERT is revoked."}},

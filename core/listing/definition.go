@@ -126,6 +126,7 @@ func (r *Rows) columns() (rows [][]value.Value, err error) {
 				result.Text(t.Namespace), result.Text(t.Name), value.NewInt(value.Int32, int64(i+1)),
 				result.Text(c.Shown()), result.Text(c.Type.SQL()), value.NewBool(!c.NotNull),
 				defaultText(c), keyPosition(t, t.Column(c.Name)), result.TextOrNull(c.Comment),
+				result.TextOrNull(r.repeatedID(t, c)),
 			})
 		}
 		return nil

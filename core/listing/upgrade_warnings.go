@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
@@ -103,6 +104,26 @@ func changesSince02(t *ddl.Table, c *ddl.Check) []string {
 func redefineCheck(t *ddl.Table, c *ddl.Check) string {
 	return "ALTER TABLE " + quote.Ident(string(t.Namespace)) + "." + quote.Ident(string(t.Name)) +
 		" DROP CHECK " + quote.Ident(c.Name) + ", ADD " + c.SQL()
+}
+
+// repeatedID returns the one generated id that a release before 0.6 gave to all existing rows when
+// it added a column, or "". The rows may have been repaired since. The id may be a secret, so
+// only a dba gets it.
+func (r *Rows) repeatedID(t *ddl.Table, c *ddl.Column) string {
+	if c.Fill == nil || !access.Manages(r.by.ID.Role) {
+		return ""
+	}
+	for _, v := range t.Versions() {
+		i := slices.IndexFunc(v.Columns, func(old ddl.Column) bool { return old.ID == c.ID })
+		if i < 0 {
+			continue
+		}
+		if v.Columns[i].Default.DiffersPerRow() && v.Number != t.CopiedAt { // a copy computed them
+			return c.Fill.Text
+		}
+		break
+	}
+	return ""
 }
 
 // columnOrIndex names a column, or the index whose expression it holds.

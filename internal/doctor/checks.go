@@ -39,6 +39,7 @@ var checks = []struct {
 	{"models", models},
 	{"old definitions", oldDefinitions},
 	{"long keys", longKeys},
+	{"repeated ids", repeatedIDs},
 	{"clock", clocks},
 	{"settings", settings},
 	{"strangers", strangers},

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// The search for long keys takes at most keySearchTime. Each table has less than it takes to be
+	// A check that reads rows takes at most searchTime. Each table has less than it takes to be
 	// logged as a slow statement, so a large one does not hide the others.
-	keySearchTime   = 3 * time.Second
+	searchTime      = 3 * time.Second
 	tableSearchTime = 750 * time.Millisecond
 	// dangerousKey is the length from which a few thousand keys can exhaust a small server's memory.
 	dangerousKey = 64 << 10
@@ -40,22 +40,14 @@ func longKeys(ctx context.Context, s *Server) (found []Finding, err error) {
 		return nil, errNotApplicable
 	}
 	const guide = "docs/operate/upgrade.md#long-primary-keys"
-	end := time.Now().Add(keySearchTime)
+	end := time.Now().Add(searchTime)
 	var unfinished []string
 	for _, t := range tables {
-		owners := "."
-		if t[2] == "USER" {
-			owners = ".*."
-		}
 		// The alias keeps the statement out of the findings of rowsRead.
-		search := fmt.Sprintf("SELECT COUNT(*) AS `#rows`, MAX(%s) AS longest FROM `%s`%s`%s` "+
-			"WHERE %[1]s > %[5]d", t[3], t[0], owners, t[1], keysize.Default)
-		limited, cancel := context.WithTimeout(ctx, min(time.Until(end), tableSearchTime))
-		rows, err := s.Query(limited, search)
-		timedOut := limited.Err() != nil
-		cancel()
-		switch {
-		case err != nil && timedOut:
+		search := fmt.Sprintf("SELECT COUNT(*) AS `#rows`, MAX(%s) AS longest FROM %s "+
+			"WHERE %[1]s > %[3]d", t[3], allRows(t[0], t[1], t[2]), keysize.Default)
+		switch rows, timedOut, err := searchTable(ctx, s, end, search); {
+		case timedOut:
 			unfinished = append(unfinished, search)
 		case err != nil:
 			return found, err
@@ -78,4 +70,22 @@ func longKeys(ctx context.Context, s *Server) (found []Finding, err error) {
 			Do: "See " + guide + ". For data from release 0.5 or earlier, run this once:"})
 	}
 	return found, nil
+}
+
+// allRows returns the name for the rows of all owners in a USER or SHARED table.
+func allRows(namespace, table, kind string) string {
+	if kind == "USER" {
+		return "`" + namespace + "`.*.`" + table + "`"
+	}
+	return "`" + namespace + "`.`" + table + "`"
+}
+
+// searchTable runs a query for at most tableSearchTime, and not beyond end.
+func searchTable(ctx context.Context, s *Server, end time.Time, query string) (
+	rows [][]string, timedOut bool, err error,
+) {
+	limited, cancel := context.WithTimeout(ctx, min(time.Until(end), tableSearchTime))
+	defer cancel()
+	rows, err = s.Query(limited, query)
+	return rows, err != nil && limited.Err() != nil, err
 }

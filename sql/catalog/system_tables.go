@@ -73,7 +73,10 @@ var systemTables = []*ddl.Table{
 		columnDef{"default_value", value.Text, "DEFAULT expression, as written"},
 		columnDef{"key_position", value.Int32,
 			"position in the primary key, starting at 1; NULL for other columns"},
-		columnDef{"comment", value.Text, "comment on the column"}),
+		columnDef{"comment", value.Text, "comment on the column"},
+		columnDef{"repeated_id", value.Text, "for a dba, the one id that all existing rows got if " +
+			"release 0.5 or earlier added the column with a default such as UUID_V7(); it stays " +
+			"after a repair"}),
 	systemTable(system.DataTypes, "Supported data types.", 1,
 		columnDef{"name", value.Text, "name used as data_type in result schemas"},
 		columnDef{"sql_name", value.Text, "name used in CREATE TABLE"},
