@@ -23,6 +23,8 @@ type Violation struct {
 	Columns []byte // the encoded value
 	Owner   []byte // primary key of the row that has it
 	Writer  []byte // primary key of the row that was to get it
+	// User owns both rows. It is "" in a table that has no owners, and from a node of release 0.5.
+	User ident.UserID
 }
 
 // Entries are judged and moved for a command as a whole: what one write
@@ -117,7 +119,7 @@ func violated(w *command.Write, e row.Entry, owner []byte) Outcome {
 		Err: fault.New(fault.DuplicateKey,
 			"a row with the same value in a unique index already exists"),
 		Violated: &Violation{Table: w.Table, Index: e.Index, Columns: e.Columns,
-			Owner: owner, Writer: w.PK},
+			Owner: owner, Writer: w.PK, User: w.User},
 	}
 }
 

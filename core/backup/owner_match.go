@@ -34,6 +34,7 @@ type tablePair struct {
 	defaults  []value.Value
 	retyped   []bool // for each live column, whether its values must be converted
 	generates bool   // the generated columns are computed instead of copied
+	idColumns []int  // added since the backup, with a default that differs for each row
 }
 
 // sharedColumns returns the ids of the columns in the schema versions that both tables have had.
@@ -201,7 +202,7 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 	shared := sharedColumns(was, live)
 	p.source = t
 	p.positions, p.defaults = make([]int, len(live.Columns)), make([]value.Value, len(live.Columns))
-	p.retyped = make([]bool, len(live.Columns))
+	p.retyped, p.idColumns = make([]bool, len(live.Columns)), nil
 	var added, dropped []string
 	for i := range live.Columns {
 		c := &live.Columns[i]
@@ -233,6 +234,10 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 			continue
 		}
 		added = append(added, c.Name)
+		if c.Default.DiffersPerRow() {
+			p.idColumns = append(p.idColumns, i)
+			continue
+		}
 		fill := c.Fill
 		if len(shared) == 0 && c.Default != nil && c.Default.Func == "" {
 			fill = c.Default
@@ -283,7 +288,7 @@ func (p *tablePair) convert(old []value.Value) (vals []value.Value, err error) {
 	vals = slices.Clone(p.defaults)
 	for i, at := range p.positions {
 		c := &p.live.Columns[i]
-		if p.generates && c.Generated != nil {
+		if p.generates && c.Generated != nil || slices.Contains(p.idColumns, i) {
 			continue
 		}
 		if at >= 0 {

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -84,6 +86,9 @@ func (d *tableDiff) liveImage(ctx context.Context, pk []byte, rec row.Record) (*
 	if err != nil {
 		return nil, err
 	}
+	if err := d.fillIDs(ctx, vals); err != nil {
+		return nil, err
+	}
 	if d.generates { // the columns may have been added or changed since
 		if err := d.ComputeGenerated(ctx, d.live, vals); err != nil {
 			return nil, fault.Wrap(fault.CodeOf(err), err,
@@ -93,4 +98,52 @@ func (d *tableDiff) liveImage(ctx context.Context, pk []byte, rec row.Record) (*
 	}
 	d.live.KeepEmbeddings(d.restamped, old, vals)
 	return &rowImage{pk: d.live.KeyOf(vals), seq: rec.Seq, vals: vals}, nil
+}
+
+// fillIDs sets the idColumns of a row. One that still exists keeps its ids, since others may have
+// stored them, and any other gets new ones.
+func (d *tableDiff) fillIDs(ctx context.Context, vals []value.Value) error {
+	if len(d.idColumns) == 0 {
+		return nil
+	}
+	env := result.Env{Gen: d.Gen}
+	for _, i := range d.idColumns {
+		c := &d.live.Columns[i]
+		id, err := env.Generate(c.Default.Func)
+		if err == nil {
+			vals[i], err = c.Assign(id)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if d.generates { // the key may need them
+		if err := d.ComputeGenerated(ctx, d.live, vals); err != nil {
+			return err
+		}
+	}
+	present, err := d.presentRow(ctx, d.live.KeyOf(vals))
+	for _, i := range d.idColumns {
+		if present != nil {
+			vals[i] = present[i]
+		}
+	}
+	return err
+}
+
+// presentRow returns the owner's live row with a key, or nil if there is none or it is lost.
+func (d *tableDiff) presentRow(ctx context.Context, pk []byte) ([]value.Value, error) {
+	part, ok := d.view.Partition(d.live.Partition(d.shard))
+	if !ok {
+		return nil, nil // run reports it
+	}
+	rows := d.rowsIn(d.view, part)
+	rec, found, err := rows.Peek(d.view, d.Owner, pk)
+	if err != nil || !found || rec.Deleted || rec.Cold && d.damaged[rec.Place().Segment] {
+		return nil, err
+	}
+	if rec, _, err = rows.Get(ctx, d.view, d.Owner, pk); err != nil {
+		return nil, err
+	}
+	return d.decode(d.live, rec)
 }

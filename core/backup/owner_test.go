@@ -144,6 +144,19 @@ func TestRestoreUser_schemaChanges(t *testing.T) {
 	s.wantRows(user("alice"), "SELECT id FROM n0.earlier", "1") // no later backup covered it
 }
 
+func TestRestoreUser_columnWithGeneratedIDs(t *testing.T) {
+	t.Parallel()
+	s, alice := start(t, t.TempDir(), engine.Options{}), user("alice")
+	s.script(root, "CREATE NAMESPACE a; CREATE TABLE a.t (id INT PRIMARY KEY)")
+	s.script(alice, "INSERT INTO a.t VALUES (1), (2), (3)")
+	s.job("BACKUP NAMESPACE a TO STORAGE safe")
+	s.script(root, "ALTER TABLE a.t ADD u UUID NOT NULL DEFAULT UUID_V7() UNIQUE")
+	s.script(alice, "DELETE FROM a.t WHERE id > 1")
+	s.script(root, `CREATE NAMESPACE b; CREATE SHARED TABLE b.links (u UUID PRIMARY KEY); INSERT INTO b.links SELECT u FROM a."alice".t`)
+	s.wantJob(restoreAlice, "completed", "2 rows written")
+	s.wantRows(root, `SELECT COUNT(DISTINCT t.u), COUNT(l.u) FROM a."alice".t t LEFT JOIN b.links l ON l.u = t.u`, "3|1")
+}
+
 func TestRestoreUser_tablesDroppedAndCreated(t *testing.T) {
 	t.Parallel()
 	s, alice := start(t, t.TempDir(), engine.Options{}), user("alice")

@@ -42,13 +42,10 @@ func TestEngine_AlterTableOfFunctions(t *testing.T) {
 	b.Run(alice, "INSERT INTO chat.messages VALUES (1, 1, 'one'), (1, 2, 'two')")
 	b.Run(root, "ALTER TABLE chat.messages ADD at TIMESTAMP NOT NULL DEFAULT NOW(), "+
 		"ADD k BIGINT DEFAULT SNOWFLAKE_ID(), ADD u UUID DEFAULT UUID_V7()")
-	first := b.Rows(alice, "SELECT DISTINCT at, k, u FROM chat.messages")
-	if strings.Count(first, "\n") != 0 || strings.Count(first, " ") != 2 || strings.Contains(first, "  ") {
-		t.Fatalf("old rows show %q", first)
-	}
-	b.Want(alice, first, "SELECT DISTINCT at, k, u FROM chat.messages")
+	const distinct = "SELECT COUNT(DISTINCT at), COUNT(DISTINCT k), COUNT(DISTINCT u) FROM chat.messages"
+	b.Want(alice, "1 2 2", distinct)
 	b.Run(alice, "INSERT INTO chat.messages (conversation, id, content) VALUES (1, 3, 'three')")
-	b.Want(alice, "3", "SELECT COUNT(DISTINCT k) + COUNT(DISTINCT u) - 1 FROM chat.messages")
+	b.Want(alice, "2 3 3", distinct)
 }
 
 func TestEngine_AlterTableRefuses(t *testing.T) {

@@ -217,6 +217,19 @@ func testClusterRewrite(t *testing.T, ns *nodes) {
 	if _, err := ns.ask(2, root, "ALTER TABLE app.t MODIFY v INT"); !fault.Is(err, fault.TypeMismatch) {
 		t.Errorf("a text as a number: %v", err)
 	}
+	for i := range 3 { // their shards have different leaders
+		ns.must(1, person(i), "INSERT INTO app.t VALUES (100, 0, 'x')")
+		_, err := ns.ask(2, root, "CREATE UNIQUE INDEX one ON app.t (n)")
+		if want := fmt.Sprintf("id = 100 of user %q", person(i).Caller); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a duplicate gives %v, want %s", err, want)
+		}
+		ns.must(1, person(i), "DELETE FROM app.t WHERE id = 100")
+	}
+	ns.must(2, root, "ALTER TABLE app.t ADD serial BIGINT NOT NULL DEFAULT SNOWFLAKE_ID()")
+	if got := ns.must(3, root, "SELECT COUNT(DISTINCT serial) FROM app.*.t"); got != fmt.Sprintf("[%d ]", 5*people) {
+		t.Errorf("the rows have %s different ids", got)
+	}
+	ns.must(1, root, "ALTER TABLE app.t DROP serial")
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	added := make([]int, 3)

@@ -9,7 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -45,7 +47,7 @@ type Parts struct {
 // Filler fills in indexes, each shard by the node that leads it. It is safe for concurrent use.
 type Filler struct {
 	Parts
-	fills *remote.Func[fillOf, struct{}]
+	fills *remote.Func[fillOf, rewrite.Misfit]
 }
 
 // New returns a Filler, which other nodes may ask, too.
@@ -55,15 +57,18 @@ func New(p Parts) *Filler {
 	return f
 }
 
-// Fill adds the rows that were there before to the indexes of a table that are being built.
+// Fill adds the rows that were there before to the indexes of a table that are being built. The
+// message of its error reveals no row.
 func (f *Filler) Fill(ctx context.Context, t *ddl.Table) error {
 	return f.fills.Each(ctx, t.ShardsIn(f.DB.Layout()), fillOf{t.ID, t.Version},
-		func(ident.ShardID, struct{}) error { return nil })
+		func(_ ident.ShardID, m rewrite.Misfit) error {
+			return fault.Wrap(m.Code, &m, "build an index of table %s", t.FullName())
+		})
 }
 
 // shard fills in the rows of one shard, which this node leads.
 func (f *Filler) shard(
-	ctx context.Context, shard ident.ShardID, of fillOf, _ func(struct{}) error,
+	ctx context.Context, shard ident.ShardID, of fillOf, emit func(rewrite.Misfit) error,
 ) error {
 	cat := f.Catalog.Snapshot()
 	t, ok := cat.TableByID(of.Table)
@@ -71,7 +76,7 @@ func (f *Filler) shard(
 		return fault.New(fault.TransactionConflict,
 			"the table changed while its index was being built")
 	}
-	w := &walk{Filler: f, t: t, cat: cat, shard: shard}
+	w := &walk{Filler: f, t: t, cat: cat, shard: shard, emit: emit}
 	w.next, w.end = row.RowSpace()
 	for w.next != nil {
 		if err := w.piece(ctx); err != nil {
@@ -87,6 +92,7 @@ type walk struct {
 	t         *ddl.Table
 	cat       *catalog.Snapshot
 	shard     ident.ShardID
+	emit      func(rewrite.Misfit) error
 	next, end []byte // keys that are still to be looked at; next is nil at the end
 	bytes     int    // of the piece so far
 	reader    *row.Reader
@@ -107,7 +113,7 @@ func (w *walk) piece(ctx context.Context) error {
 	case err != nil:
 		return err
 	case out.Violated != nil:
-		return duplicated(w.t, out.Violated.Index)
+		return w.reportDuplicate(out.Violated)
 	}
 	return out.Err
 }
@@ -225,17 +231,18 @@ func (w *walk) row(
 	return nil
 }
 
-// duplicated is the error of a unique index that the rows don't fit. It tells
-// no value: who makes an index may not see the rows of all users.
-func duplicated(t *ddl.Table, id ident.IndexID) error {
-	whose := "two rows have"
-	if t.PerUser() {
-		whose = "two rows of one user have"
-	}
-	x := t.IndexByID(id)
+// reportDuplicate emits the rows that a unique index does not accept. It also returns an error
+// without them, because a caller of release 0.5 ignores what is emitted.
+func (w *walk) reportDuplicate(v *apply.Violation) error {
+	t, x := w.t, w.t.IndexByID(v.Index)
 	if x == nil {
-		return fault.New(fault.DuplicateKey, "%s the same values", whose)
+		return fault.New(fault.DuplicateKey, "two rows have the same values")
 	}
-	return fault.New(fault.DuplicateKey, "index %s of table %s can't be unique: %s the same %s",
-		x.Name, t.FullName(), whose, strings.Join(t.IndexColumns(x), ", "))
+	err := w.emit(rewrite.Misfit{Owner: v.User, Key: t.KeyText(v.Writer), Code: fault.DuplicateKey,
+		Reason: rewrite.DuplicateReason(t.KeyText(v.Owner), t.EntryText(x, v.Columns), x)})
+	if err != nil {
+		return err
+	}
+	return fault.New(fault.DuplicateKey, "index %s of table %s can't be unique: two rows have the "+
+		"same %s", x.Name, t.FullName(), strings.Join(t.IndexColumns(x), ", "))
 }

@@ -71,7 +71,7 @@ type SetOptions struct {
 }
 
 // Origin describes when and by whom a table is altered. Eval computes the value that
-// existing rows get when a column is added with a function as its DEFAULT.
+// existing rows get when a column is added with NOW() or CURRENT_USER_ID() as its DEFAULT.
 type Origin struct {
 	Now  time.Time
 	By   ident.UserID
@@ -94,6 +94,7 @@ type alteration struct {
 	droppedChecks []Check
 	droppedKeys   []ForeignKey
 	addedKeys     []*AddForeignKey
+	idColumns     []ident.ColumnID // added with a default that differs for each row
 
 	before   *Table
 	planning bool // see [Plan]
@@ -141,6 +142,9 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 		return nil, err
 	}
 	if err := a.finishKeys(t); err != nil {
+		return nil, err
+	}
+	if err := a.checkIDColumns(); err != nil {
 		return nil, err
 	}
 	a.keepReplacedChecks()

@@ -65,10 +65,14 @@ func (set *SetCollation) apply(a *alteration) error {
 // fillAddedColumn decides which value the existing rows have in a column that is being added.
 func (a *alteration) fillAddedColumn(c *Column) (err error) {
 	d := c.Default
+	needsRewrite := fault.New(fault.Unsupported,
+		"column %s cannot be added without a rewrite, because each row needs its own value", c.Name)
 	switch {
 	case c.Generated != nil, d != nil && (d.Func == FuncExpression || d.Func == FuncCounter):
-		return a.require(CopyRows, fault.New(fault.Unsupported,
-			"column %s cannot be added without a rewrite, because each row needs its own value", c.Name))
+		return a.require(CopyRows, needsRewrite)
+	case d.DiffersPerRow():
+		a.idColumns = append(a.idColumns, c.ID)
+		return a.require(VerifyRows, needsRewrite) // see Plan
 	case d != nil && !d.Null:
 		c.Fill, err = a.literal(c)
 		return err
@@ -82,6 +86,18 @@ func (a *alteration) fillAddedColumn(c *Column) (err error) {
 	}
 	if c.Fill = implicitDefault(c.Type); c.Fill == nil {
 		return a.require(VerifyRows, refusal) // which only an empty table passes
+	}
+	return nil
+}
+
+// checkIDColumns refuses to add a column with generated ids and change its default at once. The
+// copy knows only the final default, so the rows would not get their ids.
+func (a *alteration) checkIDColumns() error {
+	for _, c := range a.t.Columns {
+		if slices.Contains(a.idColumns, c.ID) && !c.Default.DiffersPerRow() && !c.Counts() {
+			return fault.New(fault.Unsupported, "the existing rows need the DEFAULT that column %s is "+
+				"added with; change or drop that DEFAULT in a separate statement", c.Name)
+		}
 	}
 	return nil
 }

@@ -21,6 +21,9 @@ const (
 
 // Plan is like [Alter], but also accepts the actions that need work on the existing rows. The
 // caller must do that work before it publishes the definition; see [NewRewrite].
+//
+// A new column whose default [Default.DiffersPerRow] gives VerifyRows, which suffices only for an
+// empty table. If there are rows, the caller must copy them.
 func Plan(t *Table, actions []Action, o Origin) (*Table, RowWork, error) {
 	a := &alteration{origin: o, planning: !AddsConstraints(actions)}
 	next, err := a.run(t, actions)

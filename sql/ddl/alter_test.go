@@ -90,8 +90,11 @@ func TestAlter_OldRowsShowTheDefault(t *testing.T) {
 	now.Default = ddl.FuncDefault(ddl.FuncNow)
 	flake := column("k", value.Int64)
 	flake.Default = ddl.FuncDefault(ddl.FuncSnowflake)
+	if _, err := ddl.Alter(notes(), []ddl.Action{&ddl.AddColumn{Column: flake}}, origin()); !fault.Is(err, fault.Unsupported) {
+		t.Errorf("one id for all rows: %v", err)
+	}
 	got, err := ddl.Alter(notes(), []ddl.Action{
-		&ddl.AddColumn{Column: filled}, &ddl.AddColumn{Column: now}, &ddl.AddColumn{Column: flake},
+		&ddl.AddColumn{Column: filled}, &ddl.AddColumn{Column: now},
 		&ddl.AddColumn{Column: column("z", value.Text)},
 		&ddl.SetDefault{Name: "c", Default: &ddl.Default{Text: "9"}},
 		&ddl.ModifyColumn{Column: bigger},
@@ -114,7 +117,7 @@ func TestAlter_OldRowsShowTheDefault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := make([]value.Value, 10)
+	all := make([]value.Value, 9)
 	if err := r.Read(record(payload), all); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +126,7 @@ func TestAlter_OldRowsShowTheDefault(t *testing.T) {
 		cells = append(cells, v.Text())
 	}
 	// A FLOAT that is widened shows what it was rounded to.
-	want := "1 2 3 0.5 1.25 s 0.10000000149011612 2026-05-06T07:08:09.000001Z 77 "
+	want := "1 2 3 0.5 1.25 s 0.10000000149011612 2026-05-06T07:08:09.000001Z "
 	if text := strings.Join(cells, " "); text != want {
 		t.Errorf("got  %s\nwant %s", text, want)
 	}

@@ -45,6 +45,11 @@ type Default struct {
 // FuncDefault returns a default that calls f.
 func FuncDefault(f Func) *Default { return &Default{Func: f, Text: string(f) + "()"} }
 
+// DiffersPerRow reports whether d, which may be nil, is a function that generates unique ids.
+func (d *Default) DiffersPerRow() bool {
+	return d != nil && (d.Func == FuncSnowflake || d.Func == FuncUUIDv7 || d.Func == FuncULID)
+}
+
 // Literal returns the value of a literal default for a column of type t. It fails with
 // fault.TypeMismatch or fault.ValueOutOfRange.
 func (d *Default) Literal(t Type) (value.Value, error) {

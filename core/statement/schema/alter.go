@@ -76,6 +76,12 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	if err != nil {
 		return "", nil, err
 	}
+	if work, err = s.workForIDs(ctx, t, next, work); err != nil {
+		return "", nil, err
+	}
+	if err := s.warnOfCallerDefault(ctx, c, t, next); err != nil {
+		return "", nil, err
+	}
 	if err := s.checkForeignKeys(c, t, next); err != nil {
 		return "", nil, err
 	}

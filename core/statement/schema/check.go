@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -80,7 +80,7 @@ func (s *Schema) addChecks(ctx context.Context, c *statement.Call, n *ast.AlterT
 	}
 	if err == nil && t.Building() {
 		filling, cancel := context.WithTimeout(ctx, buildTimeout)
-		err = s.Indexing.Fill(filling, t)
+		err = s.fillIndexes(filling, c, t)
 		cancel()
 	}
 	if err == nil {
@@ -122,16 +122,11 @@ func (s *Schema) verifyRows(ctx context.Context, c *statement.Call, t *ddl.Table
 	const maxExcerpt = 200
 	text := fmt.Sprintf("cannot add CHECK %s (%s) to %s", v.Check,
 		fault.Excerpt(v.Expr, maxExcerpt), t.FullName())
-	if !mayReadRow(c, t, v) {
+	if !mayReadRow(c, t, v.Owner) {
 		return fault.New(fault.CheckViolation, "%s: a row that you may not read violates it; run "+
 			"the statement as root to see which", text)
 	}
-	row := "the row with " + v.Key
-	if group, ok := v.Owner.Group(); ok {
-		row += fmt.Sprintf(" of group %q", group)
-	} else if t.PerUser() {
-		row += fmt.Sprintf(" of user %q", v.Owner)
-	}
+	row := describeRow(v.Owner, v.Key)
 	problem := row + " violates it"
 	if v.Failure != "" {
 		problem = fmt.Sprintf("it can't be evaluated for %s (%s)", row, v.Failure)
@@ -142,8 +137,8 @@ func (s *Schema) verifyRows(ctx context.Context, c *statement.Call, t *ddl.Table
 
 // mayReadRow reports whether the error may show the row's owner and key. A service may alter a
 // table in which it can't read every owner's rows.
-func mayReadRow(c *statement.Call, t *ddl.Table, v *rowcheck.Violation) bool {
-	return c.ID.Caller == system.RootUser || c.Rights().CheckTable(t, v.Owner, false) == nil
+func mayReadRow(c *statement.Call, t *ddl.Table, owner ident.UserID) bool {
+	return c.ID.Caller == system.RootUser || c.Rights().CheckTable(t, owner, false) == nil
 }
 
 // acceptChecks makes the verified constraints of t permanent.

@@ -271,13 +271,8 @@ func keyWarnings(next *ddl.Table, actions []ddl.Action) (list []string) {
 // orphanError returns the error for a row that violates a new foreign key of t.
 func orphanError(c *statement.Call, t *ddl.Table, v *rowcheck.Violation) error {
 	row := "a row that you may not read"
-	if mayReadRow(c, t, v) {
-		row = "the row with " + v.Key
-		if group, ok := v.Owner.Group(); ok {
-			row += fmt.Sprintf(" of group %q", group)
-		} else if t.PerUser() {
-			row += fmt.Sprintf(" of user %q", v.Owner)
-		}
+	if mayReadRow(c, t, v.Owner) {
+		row = describeRow(v.Owner, v.Key)
 	}
 	return fault.New(fault.ForeignKeyViolation, "cannot add foreign key %s to %s: %s refers to a "+
 		"row that does not exist; update or delete such rows, then run the statement again",

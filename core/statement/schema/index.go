@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -39,6 +40,23 @@ func (s *Schema) changeTable(ctx context.Context, c *statement.Call, n *ast.Alte
 	case ddl.AddsConstraints(n.Actions):
 		return s.addChecks(ctx, c, n)
 	}
+	var earlier []string
+	if c.Warnings != nil {
+		earlier = slices.Clone(*c.Warnings)
+	}
+	message, err := s.alterOrRewrite(ctx, c, n)
+	if errors.Is(err, errNoLongerEmpty) {
+		if c.Warnings != nil {
+			*c.Warnings = earlier
+		}
+		return s.alterOrRewrite(ctx, c, n)
+	}
+	return message, err
+}
+
+func (s *Schema) alterOrRewrite(ctx context.Context, c *statement.Call, n *ast.AlterTable) (
+	string, error,
+) {
 	var begun *ddl.Table
 	message, err := inTurn(s, func(
 		in *steps, ctx context.Context, c *statement.Call, _ dialect.Node,
@@ -101,7 +119,7 @@ func (s *Schema) addIndexes(ctx context.Context, c *statement.Call, n *ast.Alter
 	defer s.building.Delete(t.ID)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), buildTimeout)
 	defer cancel()
-	if err := s.Indexing.Fill(ctx, t); err != nil {
+	if err := s.fillIndexes(ctx, c, t); err != nil {
 		_, undo := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
 			return "", in.giveUpIndexes(ctx, t)
 		})
@@ -112,6 +130,14 @@ func (s *Schema) addIndexes(ctx context.Context, c *statement.Call, n *ast.Alter
 	}
 	return s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
 		return message + "; the index is built and in use", in.completeIndexes(ctx, t)
+	})
+}
+
+// fillIndexes adds the existing rows to the new indexes of t. If two are duplicates, the error
+// names them to a caller who may read them.
+func (s *Schema) fillIndexes(ctx context.Context, c *statement.Call, t *ddl.Table) error {
+	return explainMisfit(s.Indexing.Fill(ctx, t), t, func(owner ident.UserID) bool {
+		return mayReadRow(c, t, owner)
 	})
 }
 

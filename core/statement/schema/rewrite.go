@@ -45,7 +45,7 @@ func (s *steps) beginRewrite(ctx context.Context, t, next *ddl.Table, work ddl.R
 	switch {
 	case s.Rewriter == nil || s.Rewriter.SQL == nil:
 		return nil, fault.New(fault.Unsupported, "this program's query engine can't rewrite rows")
-	case work == ddl.CopyRows && (t.Kind == ddl.StreamTable || t.ListsFiles()):
+	case work == ddl.CopyRows && !canCopy(t):
 		return nil, fault.New(fault.Unsupported, "this change would copy the rows of %s, which is "+
 			"not supported for STREAM tables and %s; add an index in a separate statement, or "+
 			"create a new table", t.FullName(), ddl.FilesTable)
@@ -88,9 +88,7 @@ func (s *Schema) completeRewrite(ctx context.Context, c *statement.Call, t *ddl.
 		err = run.undoIfFailed(ctx, err)
 	}
 	if err != nil {
-		return "", explainMisfit(err, t, func(owner ident.UserID) bool {
-			return c.ID.Caller == system.RootUser || c.Rights().CheckTable(t, owner, false) == nil
-		})
+		return "", explainMisfit(err, t, func(owner ident.UserID) bool { return mayReadRow(c, t, owner) })
 	}
 	if run.warning != "" {
 		warn(c, run.warning)
@@ -203,15 +201,19 @@ func explainMisfit(err error, t *ddl.Table, mayRead func(owner ident.UserID) boo
 		return fault.New(m.Code, "cannot change table %s: a row does not fit the new definition; "+
 			"run the statement as root to see which", t.FullName()).WithMySQL(m.MySQL)
 	}
-	row := "the row with " + m.Key
-	if group, ok := m.Owner.Group(); ok {
-		row += fmt.Sprintf(" of group %q", group)
-	} else if m.Owner != "" {
-		row += fmt.Sprintf(" of user %q", m.Owner)
-	}
 	return fault.New(m.Code, "cannot change table %s: %s does not fit the new definition (%s); "+
-		"update or delete such rows, then run the statement again", t.FullName(), row, m.Reason).
-		WithMySQL(m.MySQL)
+		"update or delete such rows, then run the statement again", t.FullName(),
+		describeRow(m.Owner, m.Key), m.Reason).WithMySQL(m.MySQL)
+}
+
+// describeRow names a row in an error. owner is "" in a table that has no owners.
+func describeRow(owner ident.UserID, key string) string {
+	if group, ok := owner.Group(); ok {
+		return fmt.Sprintf("the row with %s of group %q", key, group)
+	} else if owner != "" {
+		return fmt.Sprintf("the row with %s of user %q", key, owner)
+	}
+	return "the row with " + key
 }
 
 // rewriting reports whether a statement or a job works on a rewrite of t, or is going to.

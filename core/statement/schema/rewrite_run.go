@@ -168,13 +168,20 @@ func (r *rewriteRun) catchUp(ctx context.Context, t *ddl.Table) error {
 }
 
 func (r *rewriteRun) pass(ctx context.Context, t *ddl.Table, o rewrite.Options) (int64, error) {
-	return r.Rewriter.Pass(ctx, t, r.at, o, func(total, rows int64) {
+	if needsEmptyTable(t) {
+		o.MaxRows = 0 // a job would not help
+	}
+	rows, err := r.Rewriter.Pass(ctx, t, r.at, o, func(total, rows int64) {
 		if r.work != nil {
 			r.work.Expect(total)
 			r.work.Did(rows)
 			r.work.Wrote(rows, 0)
 		}
 	})
+	if needsEmptyTable(t) && (rows > 0 || errors.As(err, new(*rewrite.Misfit))) {
+		return rows, errNoLongerEmpty
+	}
+	return rows, err
 }
 
 // awaitFollowers waits until flows and topics have read the changes of t that the passes have.

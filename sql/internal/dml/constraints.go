@@ -206,14 +206,21 @@ func (w *writer) checkEntries(
 			if err := w.awaitRow(other); err != nil {
 				return err
 			}
-			return w.duplicateEntry(e)
+			return w.duplicateEntry(e, pk, other)
 		}
 	}
 	return nil
 }
 
-func (w *writer) duplicateEntry(e row.Entry) error {
+// duplicateEntry returns the error for two rows with the same unique entry. Only a write to ns.*.t
+// names their keys, because a policy may hide the other row from any other caller.
+func (w *writer) duplicateEntry(e row.Entry, pk, other []byte) error {
 	x := w.def.IndexByID(e.Index)
 	w.suspect(w.def.Positions(x))
-	return w.def.Duplicate(x, e.Columns)
+	if w.Owners == nil && w.x.Env.Target == "" {
+		return w.def.Duplicate(x, e.Columns)
+	}
+	return fault.New(fault.DuplicateKey, "the rows with %s and with %s of table %s would both have "+
+		"%s in unique index %s", w.def.KeyText(other), w.def.KeyText(pk), w.def.FullName(),
+		w.def.EntryText(x, e.Columns), x.Name)
 }

@@ -168,7 +168,7 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		}
 		if holder := w.set.Holder(w.def.ID, w.source.Owner, e); holder != nil &&
 			!bytes.Equal(holder.PK, pk) {
-			return w.duplicateEntry(e)
+			return w.duplicateEntry(e, pk, holder.PK)
 		}
 	}
 	if w.links != nil || w.counter >= 0 || w.cascades || w.isMove(old) {

@@ -129,8 +129,9 @@ func (ts *Tables) Replace(t, next *ddl.Table, fill func(add func(writeset.Write)
 	defer ts.settle()
 	err := fill(func(w writeset.Write) error {
 		if replacement.rows.Lookup(next.ID, "", w.PK) != nil {
-			return fault.New(fault.DuplicateKey, "cannot change table %s: two rows have the same "+
-				"primary key; update or delete one, then run the statement again", t.FullName())
+			return fault.New(fault.DuplicateKey, "cannot change table %s: two rows have the primary "+
+				"key %s; update or delete one, then run the statement again", t.FullName(),
+				next.KeyText(w.PK))
 		}
 		for _, e := range w.Entries {
 			if e.Unique && replacement.rows.Holder(next.ID, "", e) != nil {

@@ -179,11 +179,17 @@ func misfit(err error) *Misfit {
 }
 
 // keyText formats the primary key of a row. Stored keys won't do, because they may be folded.
-func keyText(t *ddl.Table, vals []value.Value) string {
+func keyText(t *ddl.Table, vals []value.Value) string { return columnsText(t, t.PrimaryKey, vals) }
+
+func columnsText(t *ddl.Table, positions []int, vals []value.Value) string {
 	const maxValue = 64
-	parts := make([]string, len(t.PrimaryKey))
-	for i, at := range t.PrimaryKey {
-		parts[i] = t.Columns[at].Name + " = " + fault.Excerpt(vals[at].Text(), maxValue)
+	parts := make([]string, len(positions))
+	for i, at := range positions {
+		name := t.Columns[at].Name
+		if t.Columns[at].ForIndex {
+			name = t.Columns[at].Generated.Expr
+		}
+		parts[i] = fault.Excerpt(name, maxValue) + " = " + fault.Excerpt(vals[at].Text(), maxValue)
 	}
 	return strings.Join(parts, ", ")
 }

@@ -1,6 +1,7 @@
 package rewrite
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -29,6 +30,7 @@ type copier struct {
 	*Rewriter
 	log    replica.Log
 	shard  ident.ShardID
+	source *ddl.Table
 	target *ddl.Table
 	schema *row.Schema
 	reader *row.Reader
@@ -40,7 +42,7 @@ type copier struct {
 	place command.Place
 	bytes int
 	// These cover the current piece, whose view lacks what the piece has done.
-	touched  map[string]bool // keys of rows and unique entries
+	touched  map[string][]byte // keys of rows and unique entries, with the source's primary key
 	numbered map[ident.UserID]uint64
 }
 
@@ -53,9 +55,10 @@ func newCopier(r *Rewriter, log replica.Log, t *ddl.Table, shard ident.ShardID, 
 	if !ok {
 		return nil, errAbandoned
 	}
-	c := &copier{Rewriter: r, log: log, shard: shard, target: target, schema: target.Schema(),
-		rows: table.Table{Part: part}, keyMap: t.Rewrite.KeyMap, mapped: !sameKeys(t, target), at: at,
-		touched: make(map[string]bool), numbered: make(map[ident.UserID]uint64)}
+	c := &copier{Rewriter: r, log: log, shard: shard, source: t, target: target, at: at,
+		schema: target.Schema(), rows: table.Table{Part: part}, keyMap: t.Rewrite.KeyMap,
+		mapped: !sameKeys(t, target), touched: make(map[string][]byte),
+		numbered: make(map[ident.UserID]uint64)}
 	if c.reader, err = target.Reader(c.schema); err != nil {
 		return nil, err
 	}
@@ -136,7 +139,7 @@ func (c *copier) remove(
 ) (removed bool, err error) {
 	newKey, rec, found, err := c.find(v, owner, pk)
 	key := row.Key(owner, newKey)
-	if err != nil || !found || current(rec.Seq) || c.touched[string(key)] {
+	if err != nil || !found || current(rec.Seq) || c.touched[string(key)] != nil {
 		return false, err
 	}
 	vals := make([]value.Value, len(c.target.Columns))
@@ -150,7 +153,7 @@ func (c *copier) remove(
 	if c.mapped {
 		entries = append(entries, c.mapEntry(pk))
 	}
-	c.touched[string(key)] = true
+	c.touched[string(key)] = bytes.Clone(pk)
 	c.place.Gone = append(c.place.Gone, key)
 	for _, e := range entries {
 		c.place.Gone = append(c.place.Gone, e.Key(owner, newKey))
@@ -177,20 +180,21 @@ func (c *copier) add(
 		return misfit(err)
 	}
 	if c.mapped {
-		if err := c.claim(v, key, func() string {
-			return "the new primary key " + keyText(c.target, vals)
-		}); err != nil {
+		if other, err := c.claim(v, owner, pk, key, nil); err != nil {
 			return err
+		} else if other != nil {
+			return c.duplicate(other, keyText(c.target, vals), nil)
 		}
 		entries = append(entries, c.mapEntry(pk))
 	}
 	for _, e := range entries {
 		entryKey := e.Key(owner, newKey)
 		if e.Unique && e.Index != c.keyMap {
-			if err := c.claim(v, entryKey, func() string {
-				return "the same values in unique index " + c.target.IndexByID(e.Index).Name
-			}); err != nil {
+			if other, err := c.claim(v, owner, pk, entryKey, &e); err != nil {
 				return err
+			} else if other != nil {
+				x := c.target.IndexByID(e.Index)
+				return c.duplicate(other, columnsText(c.target, c.target.Positions(x), vals), x)
 			}
 		}
 		c.put(entryKey, e.Value(newKey))
@@ -213,14 +217,45 @@ func (r *Rewriter) checkKeySize(target *ddl.Table, oldKey, newKey []byte) error 
 	return nil
 }
 
-// claim returns a [*Misfit] if another row has a key.
-func (c *copier) claim(v *store.View, key []byte, describe func() string) error {
-	_, found, err := v.Get(c.rows.Part, key)
-	if err == nil && (found || c.touched[string(key)]) {
-		return misfit(fault.New(fault.DuplicateKey, "another row also has %s", describe()))
+// claim takes the key of a row or of its unique entry e. If another row has that key, it returns
+// that row's primary key.
+func (c *copier) claim(v *store.View, owner ident.UserID, pk, key []byte, e *row.Entry) (
+	other []byte, err error,
+) {
+	if other := c.touched[string(key)]; other != nil {
+		return other, nil
 	}
-	c.touched[string(key)] = true
-	return err
+	c.touched[string(key)] = bytes.Clone(pk)
+	var found bool
+	if e != nil {
+		other, found, err = c.rows.Owner(v, nil, owner, *e)
+	} else if _, found, err = v.Get(c.rows.Part, key); found {
+		_, other, err = row.SplitKey(key)
+	}
+	if err != nil || !found || !c.mapped {
+		return other, err
+	}
+	return c.searchKeyMap(v, owner, other)
+}
+
+// searchKeyMap returns the primary key that a copied row has in the source. It reads all of the
+// owner's keys, so it is only for errors.
+func (c *copier) searchKeyMap(v *store.View, owner ident.UserID, newKey []byte) ([]byte, error) {
+	prefix, want := c.prefix(owner), c.mapEntry(nil).Value(newKey)
+	it := v.Scan(c.rows.Part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix)})
+	defer it.Close()
+	for it.Next() {
+		if bytes.Equal(it.Value(), want) {
+			return bytes.Clone(it.Key()[len(prefix):]), nil
+		}
+	}
+	return nil, cmp.Or[error](it.Err(), fault.New(fault.Corruption,
+		"a copied row of table %s has no source; run the statement again", c.source.FullName()))
+}
+
+func (c *copier) duplicate(other []byte, values string, x *ddl.Index) *Misfit {
+	return &Misfit{Code: fault.DuplicateKey, MySQL: fault.MySQLDuplicateKey,
+		Reason: DuplicateReason(c.source.KeyText(other), values, x)}
 }
 
 // nextNumber returns the next value of a new AUTO_INCREMENT column that is the primary key.

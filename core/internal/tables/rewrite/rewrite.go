@@ -80,6 +80,15 @@ type Misfit struct {
 // Error implements error. It does not reveal the row.
 func (m *Misfit) Error() string { return "a row does not fit the new definition" }
 
+// DuplicateReason returns the Reason of a row that has the same values as the row with another key,
+// in index x or, if that is nil, in the new primary key.
+func DuplicateReason(otherKey, values string, x *ddl.Index) string {
+	if x == nil {
+		return "the row with " + otherKey + " also has the new primary key " + values
+	}
+	return "the row with " + otherKey + " also has " + values + " in unique index " + x.Name
+}
+
 // ErrTooLarge is returned by a pass that [Options.MaxRows] has stopped.
 var ErrTooLarge = errors.New("rewrite: the table has too many rows")
 

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -28,6 +29,11 @@ type ownerSearch struct {
 // REQUIRES: t.Owners != ddl.BothOwners
 func (v *Verifier) HasExcludedRows(ctx context.Context, t *ddl.Table) (bool, error) {
 	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Groups: t.Owners == ddl.UserOwners})
+}
+
+// HasRows reports whether t has any row.
+func (v *Verifier) HasRows(ctx context.Context, t *ddl.Table) (bool, error) {
+	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Except: principal.Visitor}) // who has none
 }
 
 // HasRowsOfOthers reports whether t has rows that belong to a user or group other than owner.

@@ -28,6 +28,11 @@ func catalogue(root *actor) script {
 	return script{
 		after: func() { root.refuses("DUPLICATE_KEY", duplicate) },
 		last: func() {
+			root.exec("CREATE SHARED TABLE @.links (id INT PRIMARY KEY)")
+			root.exec("INSERT INTO @.links VALUES (1), (2)")
+			root.exec("ALTER TABLE @.links ADD token UUID NOT NULL DEFAULT UUID_V7()")
+			root.expect(2, "SELECT COUNT(DISTINCT token) FROM @.links")
+			root.exec("DROP TABLE @.links")
 			for _, n := range root.env.Members() {
 				for _, d := range descriptions {
 					root.at(n).shows(d[1], "%s", d[0])
