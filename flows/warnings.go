@@ -203,5 +203,6 @@ func failsForAnyValues(err error) bool {
 	}
 	return fault.Is(err, fault.NamespaceNotFound) || fault.Is(err, fault.TableNotFound) ||
 		fault.Is(err, fault.ColumnNotFound) || fault.Is(err, fault.InvalidSQL) ||
+		err != nil && fault.From(err).MySQL() == fault.MySQLNoDefault ||
 		err != nil && fault.From(err).MySQL() == fault.MySQLTruncatedValue // such as || on text
 }

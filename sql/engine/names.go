@@ -19,13 +19,14 @@ import (
 
 // CheckNames parses a SELECT, INSERT, UPDATE or DELETE and resolves its tables, columns and
 // functions. It returns the names of the result's columns, or the first error as a *fault.Error.
+// An INSERT that leaves out a required column is an error too.
 //
 // Unlike Describe, it suits a statement that will run later, for owners who are not known yet,
 // and maybe on another node. It asks only whether env.Caller may use their own rows of each
 // table, and does so before it reveals anything about the table. Of env, it uses only Catalog,
 // Namespace, Rights and Caller.
 func (e *Engine) CheckNames(ctx context.Context, sql string, env *result.Env) ([]string, error) {
-	b, _ := e.bindWithStandIns(ctx, sql, &result.Env{Catalog: env.Catalog, Namespace: env.Namespace,
+	b := e.bindWithStandIns(ctx, sql, &result.Env{Catalog: env.Catalog, Namespace: env.Namespace,
 		Rights: env.Rights, Caller: env.Caller})
 	return b.Labels, b.Err
 }
@@ -62,23 +63,21 @@ func (e *Engine) BindStored(
 	ctx context.Context, tables *catalog.Snapshot, ns ident.NamespaceID, sql string,
 ) dependant.Binding {
 	// Any acting user will do for ns.user.t, since no rows are read.
-	b, st := e.bindWithStandIns(ctx, sql,
+	return e.bindWithStandIns(ctx, sql,
 		&result.Env{Catalog: tables, Namespace: ns, Rights: unrestricted{}, User: "any"})
+}
+
+func (e *Engine) bindWithStandIns(ctx context.Context, sql string, env *result.Env,
+) dependant.Binding {
+	// NULL fits a parameter of any type, except where a count is required, as in a window frame.
+	b, st := e.bindWith(ctx, sql, env, value.NullValue)
+	if fault.Is(b.Err, fault.InvalidSQL) {
+		b, st = e.bindWith(ctx, sql, env, value.NewBigInt(1))
+	}
 	if b.Err == nil && st.Write != nil && st.Write.Kind == rel.Insert {
 		b.Err = dml.CheckOmittedColumns(st.Write)
 	}
 	return b
-}
-
-func (e *Engine) bindWithStandIns(ctx context.Context, sql string, env *result.Env) (
-	dependant.Binding, *rel.Statement,
-) {
-	// NULL fits a parameter of any type, except where a count is required, as in a window frame.
-	b, st := e.bindWith(ctx, sql, env, value.NullValue)
-	if fault.Is(b.Err, fault.InvalidSQL) {
-		return e.bindWith(ctx, sql, env, value.NewBigInt(1))
-	}
-	return b, st
 }
 
 // bindWith binds a statement with env.Params, and with param for any further parameters.

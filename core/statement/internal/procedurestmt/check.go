@@ -106,7 +106,8 @@ func isAboutText(e *fault.Error) bool {
 		fault.Unsupported:
 		return true
 	}
-	return e.MySQL() == fault.MySQLTruncatedValue // such as || on text
+	return e.MySQL() == fault.MySQLNoDefault ||
+		e.MySQL() == fault.MySQLTruncatedValue // such as || on text
 }
 
 // warnOfRollback warns if users may call a procedure that needs COMMIT ON RETURN and lacks it.
