@@ -55,8 +55,8 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(0, "ms,user_id,kind,statement,id", "", "", "-c", `\top`, "--format", "csv", "--url", s.URL)
 	testkit.Must(t, root, "CREATE USER 'm' WITH PASSWORD 'a-good-password' ROLE monitor")
 	k = newKalam(t, "KALAM_PASSWORD=a-good-password")
-	k.want(0, "hint    files, backups, storages, newest rows, jobs, flows, models, old definitions, long keys, "+
-		"settings, strangers, sign-in, slow statements, rows read: Not checked",
+	k.want(0, "hint    files, backups, storages, newest rows, migrations, jobs, flows, models, old definitions, long keys, "+
+		"repeated ids, settings, strangers, sign-in, slow statements, rows read: Not checked",
 		"", "", "doctor", "--url", s.URL, "-u", "m")
 	testkit.Must(t, root, "CREATE USER 'u' WITH PASSWORD 'a-good-password'")
 	k.want(1, "", "needs the role dba or monitor", "", "doctor", "--url", s.URL, "-u", "u")
