@@ -475,3 +475,33 @@ func TestKalam_dev_refuses_other_hosts_system(t *testing.T) {
 		t.Error("the server does not follow the new list")
 	}
 }
+
+func TestKalam_dev_tries_a_fill_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.want("0001_init.sql", "migrate", "diff", "init")
+	p.start()
+	p.edit("old TEXT", "old TEXT, size INT NOT NULL")
+	p.await("fill.sql.*nothing was changed")
+	p.save("fill.sql", "UPDATE app.*.a SET size = LENGTH(odl);")
+	p.await("fill.sql:1: .*nothing was changed")
+	const fill = "UPDATE app.*.a SET size = LENGTH(old);\nUPDATE app.*.notes SET stars = stars * 2;\n"
+	p.save("fill.sql", fill)
+	p.await("applied schema.sql")
+	p.save("fill.sql", fill+"UPDATE app.*.a SET size = size + 1")
+	p.await("applied schema.sql")
+	p.wantRow("a", `"size":9`)
+	p.wantRow("notes", `"stars":10`)
+	p.want("moved the statements", "migrate", "diff", "size")
+	p.contains(read(t, p.path("migrations/0002_size.sql")), fill)
+	p.await("schema.sql is up to date")
+
+	// A teammate's migration brings its rename and its fill.
+	p.stop(syscall.SIGINT)
+	p.edit("old TEXT", "newer TEXT, size INT NOT NULL, twice INT NOT NULL")
+	p.save("fill.sql", "UPDATE app.*.a SET twice = size * 2")
+	p.want("0003_twice.sql", "migrate", "diff", "twice", "--rename", "app.a.old=newer")
+	p.must(os.Remove(p.path(".kalam/renames")))
+	p.start()
+	p.wantRow("a", `"newer":"precious","size":9,"twice":18`)
+}

@@ -18,13 +18,15 @@ import (
 // migrationsDir is the folder of a project that holds its migrations.
 const migrationsDir = "migrations"
 
+const allowDriftHelp = "run a generated file even if it was written for other definitions"
+
 // migrateFlags are the flags of kalam migrate and kalam migrate status.
 type migrateFlags struct {
 	flags
 	project string
 	assume  string
 
-	dryRun, allowDataLoss, skipChecks bool
+	dryRun, allowDataLoss, allowDrift, skipChecks bool
 }
 
 // migrateCommand returns the command that applies migrations. started is set once its command line
@@ -57,11 +59,8 @@ func migrateCommand(started *bool) *cobra.Command {
 			return f.with(cmd.Context(), args, printMigrations)
 		},
 	}
-	for _, c := range []*cobra.Command{cmd, status} {
-		f.addLogin(c)
-		c.Flags().StringVar(&f.project, "project", migrate.DefaultProject,
-			"name of the migration history, if several projects share a server")
-	}
+	f.addHistory(cmd)
+	f.addHistory(status)
 	cmd.Flags().StringVar(&f.assume, "assume", "",
 		"treat the statement at which the last run stopped as applied or not-applied")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false,
@@ -70,8 +69,16 @@ func migrateCommand(started *bool) *cobra.Command {
 		"don't check the syntax first, rehearse, or look for drift")
 	cmd.Flags().BoolVar(&f.allowDataLoss, "allow-data-loss", false,
 		"drop other owners' values even if a write has moved only your own")
-	cmd.AddCommand(status, migrateDiffCommand(started))
+	cmd.Flags().BoolVar(&f.allowDrift, "allow-drift", false, allowDriftHelp)
+	cmd.AddCommand(status, migrateDiffCommand(started), migrateRebaseCommand(started))
 	return cmd
+}
+
+// addHistory adds the flags that select a database and a history of migrations in it.
+func (f *migrateFlags) addHistory(cmd *cobra.Command) {
+	f.addLogin(cmd)
+	cmd.Flags().StringVar(&f.project, "project", migrate.DefaultProject,
+		"name of the migration history, if several projects share a server")
 }
 
 // with loads the files, connects, and calls do.
@@ -106,7 +113,8 @@ func (f *migrateFlags) with(ctx context.Context, args []string,
 	}
 	defer c.Close() // it has no subscriptions
 	m, err := migrate.New(ctx, migrate.Options{Client: c, Project: f.project, Out: os.Stdout,
-		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss, SkipChecks: f.skipChecks})
+		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss, AllowDrift: f.allowDrift,
+		SkipChecks: f.skipChecks})
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func TestKalam_migrate_flow_secret(t *testing.T) {
 
 func TestKalam_migrate_diff_stops_halfway(t *testing.T) {
 	t.Parallel()
-	s, dir := testkit.Start(t), t.TempDir()
+	s, dir := testkit.Start(t, shortLockWait), t.TempDir()
 	s.Process(t)
 	k := newKalam(t, "PATH="+filepath.Dir(testkit.Binary(t, "kalamdb-server")), "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
 	const schema = `CREATE NAMESPACE app STRICT; USE app; CREATE TABLE top (k INT PRIMARY KEY);
@@ -91,11 +91,17 @@ INSERT INTO app."ana".p VALUES (1, 1); INSERT INTO app."ana".t VALUES (1, '')`)
 	writeFile(t, filepath.Join(dir, "schema.sql"),
 		strings.NewReplacer("id INT", "id BIGINT", "body", "words", "TEXT", "TEXT, n INT NOT NULL").Replace(schema))
 	k.want(0, "0002", "RETRY FLOW app.f CURRENT VERSION", "", "migrate", "diff", "b", dir, "--rename", "app.t.body=words")
-	k.want(1, "", "writes: app.p, app.t, app.top. To open", "", "migrate", migrations)
-	k.want(1, "", "table top accepts no writes while a migration", "", "--as", "ana", "-c", "CALL app.del()")
+	k.want(1, "", "nothing gives them a value for the new column n", "", "migrate", migrations)
 
 	path := filepath.Join(migrations, "0002_b.sql") // follow the comment
-	writeFile(t, path, strings.NewReplacer(": UPDATE", "\nUPDATE", "= ...", "= 1;").Replace(read(t, path)))
+	text := strings.NewReplacer(": UPDATE", "\nUPDATE", "= ...", "= 1;").Replace(read(t, path))
+	const failing = "ALTER TABLE app.t ADD CHECK (n = 2);\n"
+	at := strings.LastIndex(text, "ALTER NAMESPACE")
+	writeFile(t, path, text[:at]+failing+text[at:])
+	k.want(1, "", "writes: app.p, app.t, app.top. To open", "", "migrate", migrations)
+	k.want(1, "", "kalam_locked", "", "--as", "ana", "-c", "CALL app.del()")
+
+	writeFile(t, path, text)
 	k.want(0, "applied", "", "", "migrate", migrations)
 	k.want(0, "", "", "", "--as", "ana", "-c", "CALL app.del()")
 }

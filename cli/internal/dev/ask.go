@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
 )
 
@@ -17,45 +18,46 @@ var (
 	errNoTerminal = errors.New("there is no terminal to ask at")
 )
 
-// agreeOnPlan asks about renames and losses. It also returns the renames that the user confirmed.
-func (s *session) agreeOnPlan(ctx context.Context, from, to *schemadiff.Schema) (
-	plan *schemadiff.Plan, answered []schemadiff.Rename, err error,
+// agreeOnPlan asks about renames and losses.
+func (s *session) agreeOnPlan(ctx context.Context, from, to *schemadiff.Schema, next *release) (
+	*schemadiff.Plan, error,
 ) {
-	var asked, renames []schemadiff.Rename
+	var asked []schemadiff.Rename
 	for {
-		if plan, err = schemadiff.Compare(from, to, renames); err != nil {
-			return nil, nil, err
+		plan, err := schemadiff.CompareWithFill(from, to, slices.Concat(next.known, next.answered),
+			next.fill)
+		if err != nil {
+			return nil, err
 		}
-		next := slices.IndexFunc(plan.Questions, func(r schemadiff.Rename) bool {
+		at := slices.IndexFunc(plan.Questions, func(r schemadiff.Rename) bool {
 			return !slices.Contains(asked, r)
 		})
-		if next < 0 {
-			return plan, answered, s.confirmLosses(ctx, plan)
+		if at < 0 {
+			return plan, s.confirmLosses(ctx, plan, next.fill != "")
 		}
-		r := plan.Questions[next]
+		r := plan.Questions[at]
 		yes, err := s.ask(ctx, fmt.Sprintf("Was %s renamed to %s?", r.From, r.To))
-		if yes {
-			answered = append(answered, r)
-		} else if errors.Is(err, errNoTerminal) {
-			var recorded []schemadiff.Rename
-			recorded, err = schemadiff.RecordedRenames(s.Project)
-			yes = slices.Contains(recorded, r)
+		if yes { // remember it even if this save fails
+			next.answered = append(next.answered, r)
+			next.record.Remember(r)
+			err = next.record.Write(s.Project)
 		}
-		if err != nil {
-			return nil, nil, err
+		if err != nil && !errors.Is(err, errNoTerminal) {
+			return nil, err
 		}
-		if asked = append(asked, r); yes {
-			renames = append(renames, r)
-		}
+		asked = append(asked, r)
 	}
 }
 
-func (s *session) confirmLosses(ctx context.Context, plan *schemadiff.Plan) error {
+func (s *session) confirmLosses(ctx context.Context, plan *schemadiff.Plan, hasFill bool) error {
 	if len(plan.Losses()) == 0 {
 		return nil
 	}
 	s.printf("This change of %s can lose data. It\n  %s", schemaFile,
 		strings.Join(plan.Losses(), "\n  "))
+	if !hasFill && plan.Questions != nil {
+		s.printf("To move the values first, save an UPDATE in %s.", migrate.FillFile)
+	}
 	yes, err := s.ask(ctx, "Apply it?")
 	if err == nil && !yes {
 		return errors.New("restore that part of " + schemaFile + ", or save it to be asked again")
@@ -66,6 +68,9 @@ func (s *session) confirmLosses(ctx context.Context, plan *schemadiff.Plan) erro
 	advice := ""
 	for _, r := range plan.Questions {
 		advice += fmt.Sprintf("\n  to rename, add the line %s to %s", r, schemadiff.RenamesFile)
+	}
+	if hasFill {
+		advice += "\n  to try the fill, keep the old definitions until it has run"
 	}
 	for _, step := range plan.Steps {
 		if step.Loss != "" {

@@ -18,6 +18,7 @@ const (
 	lockName    = "dev.lock"
 	markerName  = "KALAM_DEV"
 	seededName  = "SEEDED"
+	filledName  = "FILLED"
 	markerText  = "kalam dev 1\n"
 )
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
@@ -40,14 +41,18 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 	if err != nil {
 		return "", err
 	}
-	plan, answered, err := s.agreeOnPlan(ctx, current, wanted)
+	next, err := s.readRelease(current, wanted)
+	if err != nil {
+		return "", err
+	}
+	plan, err := s.agreeOnPlan(ctx, current, wanted, next)
 	if err != nil {
 		return "", err
 	}
 	if plan.Getenv, err = localserver.Getenv(s.Project); err != nil {
 		return "", err
 	}
-	if err := s.applyPlan(ctx, plan); err != nil {
+	if err := s.applyPlan(ctx, plan, next); err != nil {
 		return "", err
 	}
 	s.applied = wanted
@@ -56,10 +61,7 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 			s.printf("warning: %s", shell.Printable(warning))
 		}
 	}
-	for _, r := range answered {
-		err = cmp.Or(err, schemadiff.RecordRename(s.Project, r))
-	}
-	return describe(plan, current), cmp.Or(err, s.setSecrets(ctx, plan.Getenv))
+	return describe(plan, current), cmp.Or(s.recordRenames(plan, next), s.setSecrets(ctx, plan.Getenv))
 }
 
 // warnOfNew prints the warnings that the previous save did not have, even on another line.
@@ -74,9 +76,19 @@ func (s *session) warnOfNew(warnings []string) {
 	s.warned = texts
 }
 
-func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan) error {
-	apply := func() error { return plan.Apply(ctx, s.db.server.Root) }
-	if len(plan.Steps) <= 1 { // a single statement is atomic
+func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan, next *release) error {
+	plan.RunFill = func(ctx context.Context, c *client.Client, text string) error {
+		return migrate.RunFill(ctx, c, next.fillName, text, false)
+	}
+	apply := func() error {
+		if err := plan.Apply(ctx, s.db.server.Root); err != nil {
+			return explainMissingFill(plan, err)
+		}
+		return s.markFilled(next)
+	}
+	if changes := plan.Changes(); len(changes) <= 1 && next.fill == "" &&
+		!slices.ContainsFunc(changes, func(s schemadiff.Step) bool { return schemadiff.IsGuard(s.SQL) }) {
+		plan.Steps = changes // a single statement is atomic, and needs no lock
 		return apply()
 	}
 	return s.db.atomically(ctx, apply)
@@ -84,20 +96,18 @@ func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan) error {
 
 // describe lists the statements of an applied plan, unless they have created the whole schema.
 func describe(plan *schemadiff.Plan, before *schemadiff.Schema) string {
-	if len(plan.Steps) == 0 {
+	if len(plan.Changes()) == 0 {
 		return schemaFile + " is up to date"
 	}
 	report := "applied " + schemaFile + " at " + time.Now().Format(time.TimeOnly)
 	if len(before.Namespaces()) > 0 {
-		for _, step := range plan.Steps {
+		for _, step := range plan.Changes() {
 			sql := step.SQL
 			if head, _, cut := strings.Cut(sql, "\n"); cut && strings.HasPrefix(sql, "CREATE") {
 				sql = strings.TrimSuffix(head, " (")
 			}
-			if !schemadiff.IsGuard(sql) {
-				sql = strings.Join(strings.Fields(strings.ReplaceAll(sql, "`", "")), " ")
-				report += "\n  " + shell.Printable(fault.Excerpt(sql, 110))
-			}
+			sql = strings.Join(strings.Fields(strings.ReplaceAll(sql, "`", "")), " ")
+			report += "\n  " + shell.Printable(fault.Excerpt(sql, 110))
 		}
 	}
 	return report

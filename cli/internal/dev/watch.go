@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 type fileVersion struct{ modified, size int64 }
 
 // versions holds the versions of the files that kalam dev reads.
-type versions struct{ schema, seed, config, env fileVersion }
+type versions struct{ schema, fill, seed, config, env fileVersion }
 
 // readVersions looks the files up by name, so it also notices one that was replaced.
 func readVersions(project string) versions {
@@ -29,13 +31,14 @@ func readVersions(project string) versions {
 		}
 		return fileVersion{info.ModTime().UnixNano(), info.Size()}
 	}
-	return versions{version(schemaFile), version(seedFile), version(configFile), version(".env")}
+	return versions{version(schemaFile), version(migrate.FillFile), version(seedFile),
+		version(configFile), version(".env")}
 }
 
 func (v versions) emptiedSince(old versions) bool {
 	emptied := func(now, old fileVersion) bool { return now != old && now.size == 0 }
-	return emptied(v.schema, old.schema) || emptied(v.seed, old.seed) ||
-		emptied(v.config, old.config) || emptied(v.env, old.env)
+	return emptied(v.schema, old.schema) || emptied(v.fill, old.fill) ||
+		emptied(v.seed, old.seed) || emptied(v.config, old.config) || emptied(v.env, old.env)
 }
 
 // watch sends the files' versions each time that they have changed and come to rest.

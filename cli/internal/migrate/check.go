@@ -79,13 +79,14 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 	if err == nil {
 		err = m.rehearse(ctx, actual, files, pending, dryRun)
 	}
-	if failure := new(StatementError); errors.As(err, &failure) {
+	if failure := new(StatementError); errors.As(err, &failure) || IsRefusal(err) {
 		return err
 	}
 	if dryRun {
 		m.noteUnchecked("the statements were not rehearsed", err)
 	}
-	m.noteUnchecked("the syntax inside procedures, flows and column expressions was not checked", err)
+	m.noteUnchecked("names, and the syntax inside procedures, flows and column expressions, were "+
+		"not checked", err)
 	return nil
 }
 

@@ -21,7 +21,8 @@ type StatementError struct {
 	// NotBegun is true if a check found the failure before the run applied anything.
 	NotBegun bool
 
-	closed string // describes the tables that the file has left closed
+	closed string // describes the tables that the file has left closed, or has opened again
+	partly bool   // the statement's job may have changed some rows
 }
 
 // Error returns several lines: the server's error, where it happened, and what to do.
@@ -54,6 +55,20 @@ func (e *StatementError) Error() string {
 // Unwrap returns the server's error.
 func (e *StatementError) Unwrap() error { return e.Err }
 
+// refusal is the finding of a check, as opposed to an error that kept it from running.
+type refusal struct{ error }
+
+func refuse(format string, args ...any) error { return &refusal{invalid(format, args...)} }
+
+// Unwrap returns the error with the message.
+func (r *refusal) Unwrap() error { return r.error }
+
+// IsRefusal reports whether a check has found that a file must not run.
+func IsRefusal(err error) bool {
+	_, ok := errors.AsType[*refusal](err)
+	return ok
+}
+
 // isTemporary reports whether an error says nothing about the statement itself. This or an earlier
 // copy of the request may then have taken effect.
 func isTemporary(err error) bool {
@@ -61,4 +76,11 @@ func isTemporary(err error) bool {
 	return errors.Is(err, client.ErrUnreachable) || code.Info().Retryable ||
 		slices.Contains([]fault.Code{fault.Internal, fault.AuthRequired, fault.InvalidCredentials,
 			fault.TokenExpired, fault.MFARequired, fault.AccountSuspended}, code)
+}
+
+// isAboutRows reports whether an error comes from the values that a statement has met.
+func isAboutRows(code fault.Code) bool {
+	return slices.Contains([]fault.Code{fault.NotNullViolation, fault.DuplicateKey,
+		fault.CheckViolation, fault.ForeignKeyViolation, fault.TypeMismatch, fault.ValueOutOfRange,
+		fault.QuotaExceeded}, code)
 }

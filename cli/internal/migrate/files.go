@@ -23,7 +23,9 @@ type File struct {
 	Number int64
 	Name   string // relative to the directory, with forward slashes
 
+	text     string
 	checksum string // of the whole text
+	format   int    // of a file that kalam migrate diff has written, or else 0
 	steps    []step
 	invalid  error // why the file can't be applied; nil if it can
 }
@@ -34,6 +36,19 @@ var numbered = regexp.MustCompile(`^[vV]?([0-9]+)(?:[-_. ]|$)`)
 // Load reads the migrations in a directory, ordered by number. It ignores hidden files, the
 // backups of editors, *.down.sql and files of other types. Any other SQL file needs a number.
 func Load(dir string) ([]*File, error) {
+	files, err := LoadUnchecked(dir)
+	for i := 1; i < len(files); i++ {
+		if a, b := files[i-1], files[i]; a.Number == b.Number {
+			return nil, invalid("duplicate migration number %d in %q and %q; run kalam migrate rebase "+
+				"with the one that has not been applied, or delete it if it is a copy", a.Number, a.Name,
+				b.Name)
+		}
+	}
+	return files, err
+}
+
+// LoadUnchecked is Load for a directory in which a merge may have left duplicate numbers.
+func LoadUnchecked(dir string) ([]*File, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, invalid("there is no directory %s; name the directory with the migrations, or "+
@@ -53,12 +68,6 @@ func Load(dir string) ([]*File, error) {
 		}
 	}
 	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(a.Number, b.Number) })
-	for i := 1; i < len(files); i++ {
-		if a, b := files[i-1], files[i]; a.Number == b.Number {
-			return nil, invalid("duplicate migration number %d in %q and %q; renumber the one that "+
-				"has not been applied, or delete it if it is a copy", a.Number, a.Name, b.Name)
-		}
-	}
 	return files, nil
 }
 

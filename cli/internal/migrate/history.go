@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
@@ -53,6 +54,9 @@ type record struct {
 	UpdatedBy    string `json:"updated_by"`
 	UpdatedAt    string `json:"updated_at"`
 	AgeHours     int64  `json:"age_hours,string"` // by the server's clock
+	// Ran has the fingerprints of the handwritten steps that have changed rows, but don't count as
+	// done. It is stored after StepChecksum, in the same column.
+	Ran []string `json:"-"`
 }
 
 // hadNoEffect reports whether the record can be reused for another file.
@@ -96,6 +100,8 @@ func (h *history) load(ctx context.Context, from int) ([]record, error) {
 			return nil, fault.New(fault.Unsupported, "cannot read the row of %s in %s; it was "+
 				"edited, or written by a newer release of kalam", r.File, historyTable)
 		}
+		sums := strings.Split(r.StepChecksum, " ")
+		r.StepChecksum, r.Ran = sums[0], sums[1:]
 	}
 	return records, nil
 }
@@ -114,6 +120,7 @@ func (h *history) reload(ctx context.Context, ordinal int) (record, error) {
 // primary key, and a later one sets a NOT NULL column to NULL.
 func (h *history) saveSQL(r record) string {
 	text := sqltext.String
+	r.StepChecksum = strings.Join(append([]string{r.StepChecksum}, r.Ran...), " ")
 	if r.Revision == 1 {
 		return fmt.Sprintf("INSERT INTO %s (project, ordinal, number, file, state, steps_done, "+
 			"checksum, step_checksum, request_id, error, revision, updated_by, updated_at) "+

@@ -36,6 +36,8 @@ type Options struct {
 	Out, Warnings io.Writer
 	// AllowDataLoss runs statements that destroy values which a write has moved only for the caller.
 	AllowDataLoss bool
+	// AllowDrift runs a generated file although the definitions that it changes are not as expected.
+	AllowDrift bool
 	// SkipChecks leaves out the check of syntax, the rehearsal and the search for drift.
 	SkipChecks bool
 	// Getenv returns the secrets of models, webhooks and flows. The default is os.Getenv.
@@ -159,6 +161,9 @@ func (m *Migrator) DryRun(ctx context.Context, files []*File) (int, error) {
 			stop = cmp.Or(stop, g.check(ctx, s))
 		}
 	}
+	if len(pending) > 0 && pending[0].record.StepsDone == 0 && stop == nil {
+		stop = m.checkExpectations(ctx, m.Client, pending[0].file)
+	}
 	return len(pending), cmp.Or(stop, m.check(ctx, files, pending, true))
 }
 
@@ -185,13 +190,20 @@ func (m *Migrator) applyFile(ctx context.Context, f *File, r record) (err error)
 			return err
 		}
 	}
+	if r.StepsDone == 0 && r.State != stateSent {
+		if err := cmp.Or(m.checkExpectations(ctx, m.Client, f), m.checkFilled(ctx, f)); err != nil {
+			return m.history.explain(ctx, r.with(f, 0), err)
+		}
+	}
 	for r.State != stateApplied && err == nil {
-		r, err = m.runStep(ctx, f, r)
+		if r, err = m.runStep(ctx, f, r); errors.Is(err, errLockLost) {
+			r, err = m.release(ctx, f, r, "the lock was removed")
+		}
 	}
-	if failure := new(StatementError); errors.As(err, &failure) {
-		failure.closed = m.describeClosed(ctx, f)
+	if err == nil || errors.Is(err, errOvertaken) {
+		return err
 	}
-	return err
+	return m.handleFailure(ctx, f, r, err)
 }
 
 // resolve records the user's assumption about the step at which the last run stopped.
@@ -211,6 +223,9 @@ func (m *Migrator) resolve(ctx context.Context, pending []Entry, assume Assumpti
 	case assume == AssumeNotApplied:
 		next.State, next.Checksum = stateFailed, f.checksumOf(r.StepsDone)
 		next.Error = "interrupted"
+	case !r.isAt(f) && r.sentStep(f) != nil:
+		return invalid("%s continues with statements that can't be skipped; remove --assume applied",
+			f.Name)
 	case !r.isAt(f):
 		return invalid("the statement at which %s stopped has been edited; restore it, so that "+
 			"--assume applied skips the right one", f.Name)

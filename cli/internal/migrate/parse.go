@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 )
@@ -23,6 +24,15 @@ type step struct {
 	// exact also covers trailing white space. A request id is valid only for the same text.
 	exact      string
 	rolledBack bool
+
+	repeatable bool             // its author lets it run more than once
+	inFill     bool             // it is between the comments that mark the fill
+	isAdded    bool             // it is not in the text, but locks the tables of a handwritten step
+	held       schemadiff.Locks // before it runs
+	// The statements below are sent in the same way as a step, but don't count as progress.
+	firstPass []*step // run before it, without the lock
+	undo      *step   // takes it back
+	unlock    *step   // releases the lock that it takes
 }
 
 func (s *step) isTransaction() bool { return len(s.statements) > 1 }
@@ -66,8 +76,14 @@ func parseFile(number int64, name string, data []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Number: number, Name: name, checksum: checksum(trimLines(text))}
-	f.steps, f.invalid = parseSteps(name, text)
+	f := &File{Number: number, Name: name, text: strings.TrimRight(text, " \t\n"),
+		checksum: checksum(trimLines(text))}
+	if f.steps, f.invalid = parseSteps(name, text); f.invalid == nil {
+		f.invalid = f.readComments()
+	}
+	if f.invalid == nil && f.format != closingFormat {
+		f.invalid = f.planLocks()
+	}
 	return f, nil
 }
 

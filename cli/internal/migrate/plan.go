@@ -52,7 +52,7 @@ func compare(files []*File, records []record) []Entry {
 		case newest != nil && f.Number < newest.Number:
 			e.Status = "out of order"
 			e.Problem = invalid("%s is out of order, because %s was applied before it; give it a "+
-				"number above %d", f.Name, newest.File, newest.Number)
+				"number above %d, or run kalam migrate rebase", f.Name, newest.File, newest.Number)
 		case f.invalid != nil:
 			e.Status, e.Problem = "invalid", f.invalid
 		case next.State == stateFailed && next.Number == f.Number:

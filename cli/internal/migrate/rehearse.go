@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +38,7 @@ func (m *Migrator) onTemporary(ctx context.Context, do func(temp *Migrator) erro
 	if err != nil {
 		return err
 	}
-	temp := &Migrator{Options: Options{Client: server.Root, Out: io.Discard, Warnings: io.Discard}}
+	temp := silent(server.Root)
 	if err = m.copyStorages(ctx, server.Root); err == nil {
 		err = do(temp)
 	}
@@ -57,27 +56,27 @@ func (m *Migrator) copyStorages(ctx context.Context, temp *client.Client) error 
 	return err
 }
 
-// copySchema creates a part of the database's schema on temp, or all if the part needs the rest.
+// copySchema creates a part of the database's schema on temp, or all if the part needs the rest. It
+// returns what it has copied.
 func (m *Migrator) copySchema(ctx context.Context, temp *client.Client, part *schemadiff.Schema,
-) error {
+) (_ *schemadiff.Schema, err error) {
 	if schemadiff.Restore(ctx, temp, part) != nil {
-		all, err := schemadiff.Read(ctx, m.Client)
-		if err != nil {
-			return err
+		if part, err = schemadiff.Read(ctx, m.Client); err != nil {
+			return nil, err
 		}
-		if err := schemadiff.Restore(ctx, temp, all); err != nil {
-			return err
+		if err := schemadiff.Restore(ctx, temp, part); err != nil {
+			return nil, err
 		}
 	}
-	_, err := temp.Exec(ctx, createHistory)
-	return err
+	_, err = temp.Exec(ctx, createHistory)
+	return part, err
 }
 
 // try runs a step without recording it.
 func (m *Migrator) try(ctx context.Context, f *File, s *step) *StatementError {
 	params, _ := secretparam.Params(s.statements[0].Text, secretparam.Random) // it has every name
-	rs, err := m.Client.Do(ctx,
-		client.Request{SQL: join(s.statements), Params: params, Namespace: s.namespace})
+	rs, err := m.Client.Do(ctx, client.Request{SQL: join(s.statements), Params: params,
+		Namespace: s.namespace, RequestID: newRequestID()})
 	if err == nil {
 		if m.show(f, s, rs); s.mayStartJob() {
 			err = m.awaitJobs(ctx, rs)
@@ -111,13 +110,25 @@ func (s *step) wouldFail(err error) bool {
 	return !s.usesData() && !isTemporary(err)
 }
 
-// rehearse runs the pending steps on a copy of the schema. For a real run, it only looks for
-// invalid SQL in definitions, because any other failure can be skipped with --assume applied.
+// stopsRun reports whether a step's failure on a copy of the schema stops a real run. A handwritten
+// definition may fail because it was made by hand before, and --assume applied has to reach it.
+func (m *Migrator) stopsRun(f *File, s *step, err error) bool {
+	if s.defines() {
+		return f.format == lockingFormat && !m.AllowDrift && s.wouldFail(err) &&
+			!fault.Is(err, fault.AlreadyExists) && !isAboutRows(fault.CodeOf(err))
+	}
+	return slices.Contains([]fault.Code{fault.TableNotFound, fault.ColumnNotFound,
+		fault.NamespaceNotFound}, fault.CodeOf(err))
+}
+
+// rehearse runs the pending steps on a copy of the schema. A real run leaves out those that neither
+// define nor write anything.
 func (m *Migrator) rehearse(ctx context.Context, actual *schemadiff.Schema, files []*File,
 	pending []Entry, dryRun bool,
 ) error {
 	return m.onTemporary(ctx, func(temp *Migrator) error {
-		if err := m.copySchema(ctx, temp.Client, actual); err != nil {
+		copied, err := m.copySchema(ctx, temp.Client, actual)
+		if err != nil {
 			return fmt.Errorf("cannot copy the schema: %w", err)
 		}
 		if dryRun {
@@ -129,13 +140,19 @@ func (m *Migrator) rehearse(ctx context.Context, actual *schemadiff.Schema, file
 			if s.verb() == "RESTORE" {
 				return fmt.Errorf("they may depend on what %s restores", at)
 			}
-			if !dryRun && !s.defines() {
+			if s == &f.steps[0] {
+				if err := m.checkExpectations(ctx, temp.Client, f); err != nil {
+					return err
+				}
+			}
+			if !dryRun && !s.defines() && !s.writes() {
 				continue
 			}
 			switch failure := temp.try(ctx, f, s); {
 			case failure == nil:
 				passed += len(s.statements)
-			case fault.Is(failure, fault.InvalidSQL), dryRun && s.wouldFail(failure):
+			case fault.Is(failure, fault.InvalidSQL), dryRun && s.wouldFail(failure),
+				m.stopsRun(f, s, failure):
 				failure.NotBegun = true
 				return failure
 			case !s.usesData() && !fault.Is(failure, fault.AlreadyExists):
@@ -143,6 +160,12 @@ func (m *Migrator) rehearse(ctx context.Context, actual *schemadiff.Schema, file
 			case dryRun:
 				m.noteUnchecked(at+" fails on the copy, which lacks the rows and accounts", failure.Err)
 			}
+		}
+		if broken, err := schemadiff.NewlyBroken(ctx, temp.Client, copied); err != nil {
+			return err
+		} else if broken != nil {
+			return refuse("nothing was applied, because the migrations would break %s. Replace or drop "+
+				"that in the last one, or pass --skip-checks", strings.Join(broken, "; and "))
 		}
 		if dryRun {
 			m.printf("rehearsed %s on a temporary copy of the schema, without its rows",

@@ -9,12 +9,16 @@ import (
 )
 
 // Replay runs the definitions in files on a temporary server. It leaves out writes of rows, which
-// may depend on data that only the real database has.
-func Replay(ctx context.Context, c *client.Client, files []*File) error {
-	m := &Migrator{Options: Options{Client: c, Out: io.Discard, Warnings: io.Discard}}
+// may depend on data that only the real database has. allowDrift is as in Options.
+func Replay(ctx context.Context, c *client.Client, files []*File, allowDrift bool) error {
+	m := silent(c)
+	m.AllowDrift = allowDrift
 	for _, f := range files {
 		if f.invalid != nil {
 			return f.invalid
+		}
+		if err := m.checkExpectations(ctx, c, f); err != nil {
+			return err
 		}
 		for _, s := range f.steps {
 			if !s.defines() {
@@ -27,4 +31,9 @@ func Replay(ctx context.Context, c *client.Client, files []*File) error {
 		}
 	}
 	return nil
+}
+
+// silent returns a Migrator that prints and records nothing.
+func silent(c *client.Client) *Migrator {
+	return &Migrator{Options: Options{Client: c, Out: io.Discard, Warnings: io.Discard}}
 }

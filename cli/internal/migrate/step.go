@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 )
 
 // A step must take effect once, although a run can die at any moment and other runs may work on
@@ -31,7 +32,7 @@ import (
 // The server remembers a request id for a day, and only for the same user and text. Outside these
 // limits the outcome is unknown, and the user has to state it with an Assumption.
 //
-// A lock with a lease was rejected. It would make the next run wait after a crash, and the
+// A lock between runs, with a lease, was rejected. It would make the next run wait after a crash, and the
 // protocol above would still be needed for a run that stalls for longer than its lease.
 
 const (
@@ -80,8 +81,38 @@ func (r *record) isAt(f *File) bool {
 	return r.StepsDone < len(f.steps) && r.StepChecksum == f.steps[r.StepsDone].exact
 }
 
+// sentStep returns the step of f that r was last sent with, or nil if it has been edited.
+func (r *record) sentStep(f *File) *step {
+	if r.StepsDone >= len(f.steps) {
+		return nil
+	}
+	s := &f.steps[r.StepsDone]
+	for _, candidate := range append([]*step{s, s.undo, s.unlock}, s.firstPass...) {
+		if candidate != nil && candidate.exact == r.StepChecksum {
+			return candidate
+		}
+	}
+	return nil
+}
+
+// after returns the next revision of r, once the step that it was sent with has succeeded.
+func (r *record) after(f *File, s *step) record {
+	if s == &f.steps[r.StepsDone] {
+		return r.with(f, r.StepsDone+1)
+	}
+	next := r.with(f, r.StepsDone)
+	next.StepChecksum, next.Ran = s.exact, r.Ran
+	if s == f.steps[r.StepsDone].unlock {
+		next.State, next.Error = stateFailed, r.Error
+	}
+	return next
+}
+
 // runStep runs the next step of f, and returns the record after it.
 func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, error) {
+	if err := m.checkLock(ctx, f, r); err != nil {
+		return r, err
+	}
 	if r.State == stateSent {
 		if err := m.checkResendable(ctx, f, r); err != nil {
 			return r, err
@@ -91,6 +122,12 @@ func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, erro
 	if r.StepsDone == len(f.steps) { // it is empty, or the step that failed was deleted
 		next := r.with(f, r.StepsDone)
 		return next, m.history.save(ctx, next)
+	}
+	if err := f.checkRunsOnce(r); err != nil {
+		return r, err
+	}
+	if pass := f.nextPass(r); pass != nil {
+		return m.sendNew(ctx, f, r.with(f, r.StepsDone), pass)
 	}
 	s, next := &f.steps[r.StepsDone], r.with(f, r.StepsDone+1)
 	if s.rolledBack {
@@ -108,15 +145,22 @@ func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, erro
 		// A single statement may change more rows than a transaction, and wins conflicts.
 		if s.isTransaction() || !slices.Contains([]fault.Code{fault.PayloadTooLarge,
 			fault.TransactionConflict, fault.Unsupported}, fault.CodeOf(failure)) {
-			return r, m.recordFailure(ctx, f, r, failure)
+			return r, m.recordFailure(ctx, f, r, s, failure)
 		}
 	}
-	sent := r.with(f, r.StepsDone)
-	sent.State, sent.StepChecksum, sent.RequestID = stateSent, s.exact, "migrate-"+rand.Text()
-	if err := m.history.save(ctx, sent); err != nil {
-		return r, err
+	return m.sendNew(ctx, f, r.with(f, r.StepsDone), s)
+}
+
+// newRequestID returns an id with which a request passes the lock of a migration.
+func newRequestID() string { return migrationlock.RequestPrefix + rand.Text() }
+
+// sendNew stores a request id for a step in the next revision of a record, and sends the step.
+func (m *Migrator) sendNew(ctx context.Context, f *File, next record, s *step) (record, error) {
+	next.State, next.StepChecksum, next.RequestID = stateSent, s.exact, newRequestID()
+	if err := m.history.save(ctx, next); err != nil {
+		return next, err
 	}
-	return m.send(ctx, f, sent, false)
+	return m.send(ctx, f, next, false)
 }
 
 // commitWith runs a step in one transaction with the write of the next record. It returns either
@@ -129,7 +173,8 @@ func (m *Migrator) commitWith(ctx context.Context, f *File, s *step, next record
 		parts = []shell.Statement{{Text: "BEGIN"}, parts[0], {Text: "COMMIT"}}
 	}
 	parts = slices.Insert(parts, 1, shell.Statement{Text: m.history.saveSQL(next)})
-	rs, err := m.Client.Do(ctx, client.Request{SQL: join(parts), Namespace: s.namespace})
+	rs, err := m.Client.Do(ctx,
+		client.Request{SQL: join(parts), Namespace: s.namespace, RequestID: newRequestID()})
 	if err == nil {
 		if len(rs.Results) != len(parts) {
 			return nil, fault.New(fault.Internal, "the server returned %d results for %d statements",
@@ -173,7 +218,7 @@ func locate(err error, f *File, s *step, parts []shell.Statement) *StatementErro
 
 // send runs the step that r has a request id for. resent is true if another run recorded the id.
 func (m *Migrator) send(ctx context.Context, f *File, r record, resent bool) (record, error) {
-	s := &f.steps[r.StepsDone]
+	s := r.sentStep(f)
 	params, err := secretparam.Params(s.statements[0].Text, m.Getenv)
 	if err != nil {
 		return r, &StatementError{File: f.Name, Statement: s.statements[0], Err: err}
@@ -186,15 +231,16 @@ func (m *Migrator) send(ctx context.Context, f *File, r record, resent bool) (re
 		m.show(f, s, rs)
 		if s.mayStartJob() {
 			failure.Err, failure.MayBeApplied = m.awaitJobs(ctx, rs), true
+			failure.partly = !errors.Is(failure.Err, errNoRowChanged)
 		}
 	}
 	switch {
 	case failure.Err == nil:
-		return m.recordSuccess(ctx, f, r)
+		return m.recordSuccess(ctx, f, r, s)
 	case isTemporary(failure.Err):
 		return r, failure // the record keeps the request id for the next run
 	}
-	return r, m.recordFailure(ctx, f, r, failure)
+	return r, m.recordFailure(ctx, f, r, s, failure)
 }
 
 // sendUntilAnswered outlasts the server's statement timeout while an earlier copy of the request is
@@ -253,15 +299,36 @@ func (m *Migrator) awaitJob(ctx context.Context, id string) error {
 		if err != nil && !fault.Is(err, fault.InvalidParameter) {
 			job.Error += "; KILL JOB then failed: " + err.Error()
 		}
+		if changedNoRow(res.Rows[0]) {
+			return fault.Wrap(fault.InvalidParameter, errNoRowChanged,
+				"job %s ended with the status failed, and has changed nothing: %s", id, job.Error)
+		}
 		return invalid("job %s ended with the status %s, and may have done a part of its work: %s",
 			id, job.Status, job.Error)
 	}
 }
 
+var errNoRowChanged = errors.New("no row was changed")
+
+// changedNoRow reports whether a failed write for all owners is known to have had no effect. After
+// an error that is not about the data, its count of rows may lack the last ones.
+func changedNoRow(row client.Row) bool {
+	var job struct {
+		Status, Error  string
+		Attempts, Rows json.Number
+	}
+	if json.Unmarshal(row.AppendJSON(nil), &job) != nil {
+		return false
+	}
+	code, _, _ := strings.Cut(job.Error, ":")
+	return job.Status == "failed" && job.Attempts == "1" && job.Rows == "0" &&
+		isAboutRows(fault.Code(code))
+}
+
 // recordSuccess marks the step that r was sent with as done.
-func (m *Migrator) recordSuccess(ctx context.Context, f *File, r record) (record, error) {
+func (m *Migrator) recordSuccess(ctx context.Context, f *File, r record, s *step) (record, error) {
 	for {
-		next := r.with(f, r.StepsDone+1)
+		next := r.after(f, s)
 		err := m.history.save(ctx, next)
 		if !errors.Is(err, errOvertaken) {
 			return next, err
@@ -271,7 +338,7 @@ func (m *Migrator) recordSuccess(ctx context.Context, f *File, r record) (record
 		if err != nil {
 			return r, err
 		}
-		if now.StepsDone != r.StepsDone || !now.isAt(f) {
+		if now.StepsDone != r.StepsDone || !now.isAt(f) || s != &f.steps[r.StepsDone] {
 			return r, errOvertaken
 		}
 		r = now
@@ -281,21 +348,27 @@ func (m *Migrator) recordSuccess(ctx context.Context, f *File, r record) (record
 // recordFailure marks the next step as failed, and returns failure or errOvertaken. The new
 // revision also aborts a copy of the step's transaction that is still on its way.
 func (m *Migrator) recordFailure(
-	ctx context.Context, f *File, r record, failure *StatementError,
+	ctx context.Context, f *File, r record, s *step, failure *StatementError,
 ) error {
 	if errors.Is(failure, client.ErrUnreachable) || ctx.Err() != nil {
 		return failure
 	}
 	const maxStoredError = 1000
 	cause, failed := fault.From(failure.Err), r.with(f, r.StepsDone)
-	failed.State, failed.StepChecksum = stateFailed, f.steps[r.StepsDone].exact
+	failed.State, failed.StepChecksum = stateFailed, s.exact
+	if r.State == stateSent {
+		failed.Ran = r.Ran
+	}
+	if failure.partly && len(s.held) > 0 {
+		failed.Ran = []string{partlyApplied}
+	}
 	failed.Error = fmt.Sprintf("line %d: %s: %s", failure.Statement.Line, cause.Code,
 		fault.Excerpt(cause.Message, maxStoredError))
 	switch err := m.history.save(ctx, failed); {
 	case errors.Is(err, errOvertaken):
 		return err
 	case err != nil:
-		m.warn(f, &f.steps[r.StepsDone], "cannot record the failure: "+fault.From(err).Message)
+		m.warn(f, s, "cannot record the failure: "+fault.From(err).Message)
 	}
 	return failure
 }
@@ -304,7 +377,7 @@ func (m *Migrator) recordFailure(
 func (m *Migrator) checkResendable(ctx context.Context, f *File, r record) error {
 	var why string
 	switch {
-	case !r.isAt(f):
+	case r.sentStep(f) == nil:
 		why = "the statement has been edited since. Restore it and run kalam migrate again, or"
 	case r.AgeHours >= requestIDHours:
 		why = "the server remembers that for only a day. Please"
@@ -318,8 +391,8 @@ func (m *Migrator) checkResendable(ctx context.Context, f *File, r record) error
 		return nil
 	}
 	where := fmt.Sprintf("statement number %d", r.StepsDone+1)
-	if r.isAt(f) {
-		where = fmt.Sprintf("line %d", f.steps[r.StepsDone].line())
+	if s := r.sentStep(f); s != nil {
+		where = fmt.Sprintf("line %d", s.line())
 	}
 	return invalid("a run was interrupted at %s of %s. It is unknown whether the statement took "+
 		"effect: %s check the database and pass --assume applied or --assume not-applied",

@@ -21,14 +21,15 @@ type tableChange struct {
 	addIndexes, dropIndexes []string // actions for after it
 	removed, added, retyped []string // columns; a renamed one is both removed and added
 	required                []column // added as nullable, and made NOT NULL afterwards
+	droppedLast             []string // columns that stay until everything else has changed
 
-	copies     bool // the server has to copy the rows
-	dropsKey   bool // the main statement drops an index or the primary key
-	recreated  bool // it has another kind, or is a stream that can't be altered
-	displaced  bool // it is dropped, and another table takes its name
-	lacksKey   bool // a write to it could break a detached foreign key
-	isNew      bool // from is the result of CREATE TABLE
-	closeEarly bool // users must not write from the start of the migration
+	copies    bool // the server has to copy the rows
+	dropsKey  bool // the main statement drops an index or the primary key
+	recreated bool // it has another kind, or is a stream that can't be altered
+	displaced bool // it is dropped, and another table takes its name
+	lacksKey  bool // a write to it could break a detached foreign key
+	isNew     bool // from is the result of CREATE TABLE
+	needsLock bool // between two steps, it allows writes that neither schema does
 }
 
 // vanishes reports whether the old table ceases to exist under its name.
@@ -64,7 +65,7 @@ func (c *comparison) alterTable(t *tableChange) {
 		c.refuse(to.id, "the default collation of %s can't be changed; add a table with "+
 			"another name, copy the rows in a migration of your own, and then remove this one", to.id)
 	}
-	t.removeColumns()
+	t.removeColumns(c.to)
 	t.defineColumns(c.from.likeMySQL(to.id.namespace))
 	var first []string // actions that release the columns
 	if from.primaryKey != to.primaryKey {
@@ -78,10 +79,6 @@ func (c *comparison) alterTable(t *tableChange) {
 		}
 	}
 	first = append(first, t.alterIndexes()...)
-	if from.closedByCheck && len(t.removed) > 0 {
-		first = append(first, "DROP CHECK "+closedName)
-		t.act("ADD " + to.closingCheck())
-	}
 	sameCheck := func(name string) bool {
 		return from.checks[name] == to.checks[name] && !mentions(from.checks[name], t.removed...)
 	}
@@ -107,7 +104,7 @@ func (c *comparison) alterTable(t *tableChange) {
 }
 
 // removeColumns drops and renames columns, after releasing them from those computed from them.
-func (t *tableChange) removeColumns() {
+func (t *tableChange) removeColumns(target *Schema) {
 	dropped := without(t.from.columnNames(), t.to.columnNames())
 	t.removed = slices.Clone(dropped)
 	for i, name := range dropped {
@@ -130,12 +127,37 @@ func (t *tableChange) removeColumns() {
 		t.from.columns[i].rest += " " // so that it is defined again
 	}
 	for _, name := range dropped {
+		if t.canDropLast(name, target) {
+			t.droppedLast = append(t.droppedLast, name)
+			continue
+		}
 		t.act("DROP COLUMN " + sqltext.Ident(name))
-		t.lose("drops column %s.%s with its values", t.oldID.path(), name)
+		t.lose("%s", t.columnLoss(name))
 	}
 	for _, r := range t.renames {
 		t.act("RENAME COLUMN " + sqltext.Ident(r.From) + " TO " + t.to.column(r.To).label)
 	}
+}
+
+func (t *tableChange) columnLoss(name string) string {
+	return fmt.Sprintf("drops column %s.%s with its values", t.oldID.path(), name)
+}
+
+// canDropLast reports whether no other change needs a dropped column to be gone.
+func (t *tableChange) canDropLast(name string, target *Schema) bool {
+	col := t.from.column(name)
+	if t.to.has(name) || col.name == "" || col.formula() != "" || col.typ == "FILE" || col.hasExpression() ||
+		mentions(t.from.primaryKey, name) || mentions(col.rest, "auto_increment") {
+		return false
+	}
+	return !slices.ContainsFunc(target.objects, func(o *object) bool { // the name may be ambiguous
+		text := o.text
+		if o.table != nil {
+			text = o.table.policyText()
+		}
+		return (o.table != nil || o.id.kind == kindView) && mentions(text, name) &&
+			(o.id == t.to.id || mentions(text, t.to.id.name))
+	})
 }
 
 // defineColumns adds, changes and moves columns. Under MySQL's rules, every type has a default.
@@ -164,11 +186,11 @@ func (t *tableChange) defineColumns(likeMySQL bool) {
 		case "":
 			if !likeMySQL && col.needsValue() && !mentions(t.to.primaryKey, col.name) {
 				t.required = append(t.required, col)
-				col.rest = strings.Replace(col.rest, " NOT NULL", "", 1)
+				col = col.nullable()
 			}
 			t.act("ADD COLUMN " + col.sql() + position)
 			t.added = append(t.added, col.name)
-			t.copies = t.copies || strings.Contains(col.rest, " DEFAULT (")
+			t.copies = t.copies || col.differsPerRow()
 			continue
 		case col.label:
 			t.act("MODIFY COLUMN " + col.sql() + position)

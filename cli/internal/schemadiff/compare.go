@@ -8,28 +8,23 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 )
 
+// A comparison leads directly from one schema to another; release.go chains several of them.
 // Schema changes are not transactional, so a migration can stop after any statement. At each such
 // point, a table allows users no more than it does in the old schema or in the new one:
 //
-//   - A new table with rules, keys or listeners is created with CHECK (FALSE). It stays empty until
-//     that is dropped at the end.
-//   - An existing table gets a policy with CHECK (FALSE) while its rules are incomplete.
-//   - A new namespace that changes user_files gets an option that refuses uploads until the end.
-//   - SELECT and EXECUTE, which neither of them covers, are revoked first and granted last.
-//   - While a foreign key is detached, its tables are locked for flows and services too.
+//   - A table is locked while its rules, keys or listeners are incomplete.
+//   - SELECT and EXECUTE, which the lock does not cover, are revoked first and granted last.
 //
 // Running all restrictions before all permissions was rejected. A rule can't name a column before
 // that exists, and the server doesn't rename a column while a policy uses it.
-const closedName = "kalam_closed"
 
 // phase orders the steps. Within a phase they keep the order in which they were added.
 type phase int
 
 const (
-	phaseNamespaces phase = iota
+	phaseNamespaces phase = iota // the lock is taken after this phase
 	phaseClose
 	phaseDetach // policies, keys, flows and sources that would block a change
 	phaseVacate // drops that free a name
@@ -43,6 +38,7 @@ const (
 	phaseRules
 	phasePrograms // procedures, flows, topics and webhooks
 	phaseOpen
+	phaseDropColumns // the lock is released after this phase
 	phaseDrop
 	phaseCount
 )
@@ -54,36 +50,37 @@ type comparison struct {
 	err     error // the first refusal
 }
 
-// Compare returns the plan that turns one schema into another. It follows the renames in order,
-// and ignores those that don't lead from a removed name to an added one.
-func Compare(from, to *Schema, renames []Rename) (*Plan, error) {
+// pair matches the tables of two schemas, and computes the actions for each.
+func pair(from, to *Schema, renames []Rename) *comparison {
 	c := &comparison{Plan: Plan{from: from, to: to}}
 	c.pairTables(renames)
-	c.namespaces()
-	c.models()
 	for _, t := range c.changes {
 		c.alterTable(t)
 	}
+	return c
+}
+
+// compareDirectly computes the steps from one schema to another, without those for the lock.
+func compareDirectly(from, to *Schema, renames []Rename) *comparison {
+	c := pair(from, to, renames)
+	c.namespaces()
+	c.models()
 	for _, t := range c.changes {
 		c.detachKeys(t)
 		c.detachPolicies(t)
 	}
-	c.lockTables()
 	c.programs()
 	c.topics()
 	for _, t := range c.changes {
 		c.finishTable(t)
 	}
 	c.drops()
-	if c.err != nil {
-		return nil, c.err
-	}
 	c.Steps = slices.Concat(c.phases[:]...)
-	return &c.Plan, nil
+	return c
 }
 
 func (c *comparison) emit(p phase, id objectID, sql string, losses ...string) {
-	s := Step{SQL: sql, Loss: strings.Join(losses, "; "), Line: c.to.lines[id]}
+	s := Step{SQL: sql, Loss: strings.Join(losses, "; "), Line: c.to.lines[id], id: id}
 	if (id.kind == kindView || id.kind == kindFlow) && strings.HasPrefix(sql, "CREATE") {
 		s.Namespace = id.namespace
 	}
@@ -105,10 +102,8 @@ func (c *comparison) namespaces() {
 		switch {
 		case old == nil:
 			options := changedOptions(nil, o.options)
-			if c.to.byID[objectID{kindTable, o.id.namespace, filesTable}] != nil &&
-				o.options[closedName] == "" {
-				options = append(options, closedName+" = 'true'")
-				c.emit(phaseOpen, o.id, "ALTER "+o.id.typed()+" SET ("+closedName+" = '')")
+			if c.to.byID[objectID{kindTable, o.id.namespace, filesTable}] != nil {
+				options = append(options, lockOption([]string{filesTable})) // until it has its rules
 			}
 			c.emit(phaseNamespaces, o.id, "CREATE "+head+with(options))
 			continue
@@ -117,17 +112,7 @@ func (c *comparison) namespaces() {
 		case old.strict != o.strict:
 			c.emit(phaseNamespaces, o.id, "ALTER "+head)
 		}
-		var set []string
-		for _, option := range changedOptions(old.options, o.options) {
-			switch name, _, _ := strings.Cut(option, " "); name {
-			case migrationlock.Option: // see lockTables
-			case closedName:
-				c.emit(phaseOpen, o.id, "ALTER "+o.id.typed()+" SET ("+option+")")
-			default:
-				set = append(set, option)
-			}
-		}
-		if set != nil {
+		if set := changedOptions(old.options, o.options); set != nil {
 			c.emit(phaseNamespaces, o.id, "ALTER "+o.id.typed()+" SET ("+commas(set)+")")
 		}
 	}
@@ -226,12 +211,12 @@ func isSource(source string, table objectID) bool {
 	return !strings.HasPrefix(source, "schedule ") && strings.HasSuffix(" "+source, " "+table.path())
 }
 
-// losesTable reports whether the table of a trigger or source is dropped or renamed. It closes a
+// losesTable reports whether the table of a trigger or source is dropped or renamed. It locks a
 // renamed one, so that users make no changes while nothing listens.
 func (c *comparison) losesTable(source string) bool {
 	for _, t := range c.changes {
 		if t.vanishes() && isSource(source, t.oldID) {
-			t.closeEarly = t.closeEarly || t.to != nil
+			t.needsLock = t.needsLock || t.to != nil
 			return true
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 )
 
 // Empty drops all definitions on a temporary server.
@@ -21,10 +22,7 @@ func Empty(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	plan, err := Compare(s, new(Schema), nil)
-	if err != nil {
-		return err
-	}
+	plan := compareDirectly(s, new(Schema), nil)
 	plan.Steps = append(plan.Steps,
 		Step{SQL: "DROP NAMESPACE IF EXISTS " + historyNamespace + " CASCADE"})
 	return plan.Apply(ctx, c)
@@ -102,8 +100,7 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 		if !slices.Contains(recheck, o.id) {
 			continue
 		}
-		again := client.Request{Namespace: o.id.namespace, SQL: "CREATE OR REPLACE " + o.text}
-		results, err := c.Do(ctx, again)
+		results, err := o.defineAgain(ctx, c)
 		if err != nil {
 			return nil, s.errorAt(s.lines[o.id], err)
 		}
@@ -169,8 +166,9 @@ func refusal(sql, words string) string {
 			"rows; list the columns, and use a policy for a condition with a subquery"
 	case m != nil && m[1]+m[2] != "createtable" && mentions(sql, eventsTable):
 		return "the server manages " + eventsTable + "; change it in a migration of your own"
-	case mentions(sql, closedName, historyNamespace):
-		return "the names " + closedName + " and " + historyNamespace + " are reserved; use another"
+	case IsGuard(words) || mentions(sql, historyNamespace):
+		return "the names " + closedName + ", " + migrationlock.Option + " and " + historyNamespace +
+			" are reserved; use another"
 	}
 	return ""
 }

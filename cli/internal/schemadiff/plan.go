@@ -2,12 +2,11 @@ package schemadiff
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/secretparam"
-	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
@@ -17,7 +16,13 @@ type Step struct {
 	SQL       string
 	Loss      string // describes the data that it can lose, or is ""
 	Note      string // advice for whoever runs it, or ""
+	Undo      string // takes it back if a later step fails before the switch, or is ""
 	Line      int    // of the definition in the schema file, or 0
+	// IsFill marks the place of the handwritten statements. SQL has all of them, and may be empty.
+	IsFill bool
+
+	id      objectID
+	heading string // of the part of the migration that it begins
 }
 
 // Plan is the statements that turn one schema into another.
@@ -28,8 +33,16 @@ type Plan struct {
 	Questions []Rename
 	// Renamed has the given renames that apply.
 	Renamed []Rename
+	// Renames has one rename for each table and column whose name changes.
+	Renames []Rename
 	// Warnings has what to do after the change. Apply adds the server's warnings.
 	Warnings []string
+	// Unsafe describes the changes that can't be released in one migration, and what to do instead.
+	Unsafe []string
+	// Unfilled has the new required columns that the fill does not name.
+	Unfilled []string
+	// RunFill runs the handwritten statements for Apply. It is required if there are any.
+	RunFill func(ctx context.Context, c *client.Client, text string) error
 	// Getenv returns the secrets for Apply. If it is nil, they are random.
 	Getenv func(string) string
 
@@ -39,41 +52,19 @@ type Plan struct {
 // Losses describes the data that the plan can lose.
 func (p *Plan) Losses() (losses []string) {
 	for _, s := range p.Steps {
-		if s.Loss != "" {
+		if s.Loss != "" && !slices.Contains(losses, s.Loss) {
 			losses = append(losses, s.Loss)
 		}
 	}
 	return losses
 }
 
-// Script returns the plan as the text of a migration.
-func (p *Plan) Script() string {
-	var b strings.Builder
-	namespace, explained := "", false
-	comment := func(text string) { fmt.Fprintln(&b, "--", strings.Join(strings.Fields(text), " ")) }
-	for _, s := range p.Steps {
-		if s.Namespace != "" && s.Namespace != namespace {
-			namespace = s.Namespace
-			fmt.Fprintf(&b, "USE %s;\n", sqltext.Ident(namespace))
-		}
-		if !explained && strings.Contains(s.SQL, closedName) {
-			explained = true
-			fmt.Fprintf(&b, "-- %s refuses writes until a table's rules are complete.\n", closedName)
-		}
-		if s.Loss != "" {
-			comment("LOSES DATA: " + s.Loss)
-		}
-		if s.Note != "" {
-			comment("NOTE: " + s.Note)
-		}
-		if variable, _ := secretparam.Find(s.SQL); variable != "" {
-			fmt.Fprintf(&b, "-- The secret comes from the environment variable %s.\n", variable)
-		}
-		if b.WriteString(s.SQL + ";\n"); strings.Contains(s.SQL, "\n") {
-			b.WriteString("\n")
-		}
-	}
-	return strings.TrimRight(b.String(), "\n") + "\n"
+// Changes returns the steps without those for the lock, and without an empty fill.
+func (p *Plan) Changes() []Step {
+	return slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool {
+		return s.SQL == "" || s.id.kind == kindNamespace && IsGuard(s.SQL) &&
+			strings.HasPrefix(s.SQL, "ALTER")
+	})
 }
 
 func (s Step) run(ctx context.Context, c *client.Client, getenv func(string) string) (
@@ -93,11 +84,20 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client) error {
 		getenv = secretparam.Random
 	}
 	for _, s := range p.Steps {
-		if _, err := secretparam.Params(s.SQL, getenv); err != nil {
+		if _, err := secretparam.Params(s.SQL, getenv); err != nil && !s.IsFill {
 			return p.to.errorAt(s.Line, err)
 		}
 	}
 	for _, s := range p.Steps {
+		if s.IsFill {
+			if s.SQL == "" {
+				continue
+			}
+			if err := p.RunFill(ctx, c, s.SQL); err != nil {
+				return err
+			}
+			continue
+		}
 		results, err := s.run(ctx, c, getenv)
 		if err != nil {
 			if s.Note != "" {
@@ -118,7 +118,7 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client) error {
 
 // Verify applies the plan to a temporary server that has the old schema, and checks the result.
 func (p *Plan) Verify(ctx context.Context, c *client.Client) error {
-	if err := (&Plan{Steps: p.Steps, to: p.to}).Apply(ctx, c); err != nil {
+	if err := (&Plan{Steps: p.Steps, RunFill: p.RunFill, to: p.to}).Apply(ctx, c); err != nil {
 		return err
 	}
 	got, err := Read(ctx, c)

@@ -119,10 +119,22 @@ func testRandomEdits(t *testing.T, stream uint64, rounds int) {
 		}
 		apply := func(steps []schemadiff.Step) {
 			for _, step := range steps {
+				if step.IsFill {
+					continue
+				}
+				if step.Undo != "" { // the statement can be taken back, and then runs again
+					if _, err := live.Exec(ctx, step.SQL+";"+step.Undo); err != nil {
+						fail("undo %s: %v", step.SQL, err)
+					}
+				}
 				if err := (&schemadiff.Plan{Steps: []schemadiff.Step{{Namespace: step.Namespace, SQL: step.SQL}}}).Apply(ctx, live); err != nil {
 					fail("%v", err)
 				}
+				locked := must(schemadiff.ReadLocks(ctx, live))(t)["app"]
 				for _, sql := range slices.Compact(slices.Sorted(strings.SplitSeq(probes, ";"))) {
+					if table := strings.Fields(sql)[2]; slices.Contains(locked, strings.TrimPrefix(table, "app.")) {
+						continue // the write would wait
+					}
 					if _, err := live.Do(ctx, client.Request{SQL: sql, As: "ana"}); err == nil {
 						fail("%s is allowed after %s", sql, step.SQL)
 					}
@@ -137,6 +149,9 @@ func testRandomEdits(t *testing.T, stream uint64, rounds int) {
 		from = must(schemadiff.Read(ctx, live))(t)
 		if got, want := describe(t, live), describe(t, scratch); got != want {
 			fail("got\n%s\nwant\n%s", got, want)
+		}
+		if closed := from.Closed(); closed != nil {
+			fail("%v stay locked", closed)
 		}
 		if rest := must(schemadiff.Compare(from, to, nil))(t); len(rest.Steps)+len(schemadiff.Differences(from, to)) > 0 {
 			fail("%v remain:\n%s\nafter", schemadiff.Differences(from, to), rest.Script())

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 )
 
 // listing is a query that returns the definitions of one kind, with the name in the first column.
@@ -45,8 +46,14 @@ func Read(ctx context.Context, c *client.Client) (*Schema, error) { return ReadN
 // ReadNamed is Read for the namespaces in names, and for the definitions in names that belong to no
 // namespace. If names is nil, it reads all.
 func ReadNamed(ctx context.Context, c *client.Client, names map[string]bool) (*Schema, error) {
+	return readKinds(ctx, c, names, listings())
+}
+
+func readKinds(ctx context.Context, c *client.Client, names map[string]bool, kinds []listing) (
+	*Schema, error,
+) {
 	s := new(Schema)
-	for _, l := range listings() {
+	for _, l := range kinds {
 		result, err := c.Query(ctx, l.query)
 		if err != nil {
 			return nil, err
@@ -123,7 +130,9 @@ func readNamespace(o *object, row client.Row) (err error) {
 	var options map[string]string
 	err = json.Unmarshal([]byte(row.Text(1)), &options)
 	for name, value := range options {
-		if value != "" { // an option can be emptied, but not removed
+		if name == migrationlock.Option {
+			o.locked = sortedList(value)
+		} else if value != "" { // an option can be emptied, but not removed
 			o.options[name] = sqltext.Line(value)
 		}
 	}

@@ -1,11 +1,6 @@
 package schemadiff
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,6 +15,11 @@ type Rename struct{ From, To string }
 // String returns the form that ParseRename reads.
 func (r Rename) String() string { return r.From + "=" + r.To }
 
+// TakesName reports whether another rename gives its table or column the name that r starts from.
+func (r Rename) TakesName(other Rename) bool { return other.newPath() == r.From }
+
+func (r Rename) newPath() string { return r.From[:strings.LastIndex(r.From, ".")+1] + r.To }
+
 // ParseRename reads app.notes=memos or app.notes.body=text.
 func ParseRename(text string) (Rename, error) {
 	from, to, _ := strings.Cut(strings.ToLower(strings.TrimSpace(text)), "=")
@@ -28,39 +28,6 @@ func ParseRename(text string) (Rename, error) {
 			"namespace.table=new_name or namespace.table.column=new_name", text)
 	}
 	return Rename{from, to}, nil
-}
-
-// RenamesFile is where a project has the renames since its last migration, one on each line.
-const RenamesFile = ".kalam/renames"
-
-// RecordRename adds a rename to a project's RenamesFile.
-func RecordRename(project string, r Rename) error {
-	path := filepath.Join(project, RenamesFile)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(f, r)
-	return errors.Join(err, f.Close())
-}
-
-// RecordedRenames reads a project's RenamesFile, which may be missing.
-func RecordedRenames(project string) (renames []Rename, _ error) {
-	data, err := os.ReadFile(filepath.Join(project, RenamesFile))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for line := range strings.Lines(strings.TrimSpace(string(data))) {
-		r, err := ParseRename(line)
-		if err != nil {
-			return nil, explain(err, RenamesFile)
-		}
-		renames = append(renames, r)
-	}
-	return renames, nil
 }
 
 // follow applies renames in order to the old names in a namespace or table, which has had the
@@ -192,14 +159,14 @@ func (c *comparison) pairColumns(t *tableChange, renames []Rename, paths []strin
 	}
 	for _, old := range t.from.columnNames() {
 		used := byColumn[old]
-		if used == nil || used[len(used)-1].To == old {
+		if c.Renamed = append(c.Renamed, used...); used == nil || used[len(used)-1].To == old {
 			continue
 		}
 		name := used[len(used)-1].To
 		if t.from.has(name) {
 			c.refuse(t.to.id, nameTaken, t.oldID.path()+"."+old, name)
 		}
-		c.Renamed, t.renames = append(c.Renamed, used...), append(t.renames, Rename{old, name})
+		t.renames = append(t.renames, Rename{old, name})
 		c.renameColumn(t.from, old, t.to.column(name))
 	}
 	for _, old := range t.from.columns {
@@ -210,6 +177,22 @@ func (c *comparison) pairColumns(t *tableChange, renames []Rename, paths []strin
 			}
 		}
 	}
+}
+
+// directRenames returns one rename for each table and column whose name changes.
+func (c *comparison) directRenames() (list []Rename) {
+	for _, t := range c.changes {
+		if t.from == nil || t.to == nil {
+			continue
+		}
+		for _, r := range t.renames {
+			list = append(list, Rename{t.oldID.path() + "." + r.From, r.To})
+		}
+		if t.oldID != t.to.id {
+			list = slices.Insert(list, 0, Rename{t.oldID.path(), t.to.id.name})
+		}
+	}
+	return list
 }
 
 // updateKeys calls update for the old foreign keys that refer to a table.

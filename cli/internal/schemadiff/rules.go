@@ -9,6 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 )
 
+var allGrantees = []string{"user", "reader", "writer", "admin"}
+
 type privilege struct{ action, grantee string }
 
 // grant applies to all columns. For those in except, the opposite of allowed is true.
@@ -16,6 +18,8 @@ type grant struct {
 	allowed bool
 	except  []string
 }
+
+func (g grant) allows(column string) bool { return g.allowed != slices.Contains(g.except, column) }
 
 func (t *table) grant(p privilege) grant {
 	if g, ok := t.grants[p]; ok {
@@ -28,7 +32,7 @@ func (t *table) grant(p privilege) grant {
 // false. They are either for the whole table or for columns, which must come second.
 func (t *tableChange) grantSQL(id objectID, allow, forColumns bool, actions ...string) []string {
 	grantees := make(map[string][]string) // by their list of privileges
-	for _, grantee := range []string{"user", "reader", "writer", "admin"} {
+	for _, grantee := range allGrantees {
 		var list []string
 		for _, action := range actions {
 			from, to := t.from.grant(privilege{action, grantee}), t.to.grant(privilege{action, grantee})
@@ -89,30 +93,20 @@ func policyOn(name string, table objectID) string {
 	return "POLICY " + sqltext.Ident(name) + " ON " + table.sql()
 }
 
-// close keeps users from writing to a table, which has the name id in that phase.
-func (c *comparison) close(p phase, id objectID, t *table) {
-	if t.hasOwners() && !t.closedByPolicy {
-		c.emit(p, id, "CREATE "+policyOn(closedName, id)+" CHECK (FALSE)")
-		t.closedByPolicy = true
-	}
-}
-
 func (c *comparison) changeRules(t *tableChange) {
 	id, rules := t.to.id, t.writeRules()
 	loosens := slices.ContainsFunc(rules, func(sql string) bool {
 		return !strings.HasPrefix(sql, "REVOKE") && !strings.HasPrefix(sql, "CREATE POLICY")
 	})
-	altered := len(t.actions)+len(t.dropIndexes) > 0 ||
+	altered := len(t.actions)+len(t.dropIndexes)+len(t.droppedLast) > 0 ||
 		t.vanishes() || c.from.byID[id] == nil ||
 		!maps.Equal(c.from.byID[id].table.foreignKeys, t.to.foreignKeys)
 	revokePhase, rulePhase := phaseClose, phaseRules
 	switch {
 	case t.isNew:
 		revokePhase = phaseRules
-	case t.closeEarly, rules != nil && altered:
-		c.close(phaseClose, t.oldID, t.from)
-	case loosens && len(rules) > 1:
-		c.close(phaseRules, id, t.from)
+	case t.needsLock, rules != nil && altered, loosens && len(rules) > 1:
+		t.needsLock = true
 	case loosens && !strings.HasPrefix(rules[0], "CREATE"):
 		rulePhase = phaseOpen
 	}
@@ -124,14 +118,6 @@ func (c *comparison) changeRules(t *tableChange) {
 	}
 	for _, sql := range t.grantSQL(id, true, false, "SELECT") {
 		c.emit(phaseOpen, id, sql)
-	}
-	if t.to.closedByPolicy {
-		c.close(phaseRules, id, t.from)
-	} else if t.from.closedByPolicy {
-		c.emit(phaseOpen, id, "DROP "+policyOn(closedName, id))
-	}
-	if t.from.closedByCheck && !t.to.closedByCheck {
-		c.emitAlter(phaseOpen, id, []string{"DROP CHECK " + closedName})
 	}
 }
 
@@ -145,7 +131,7 @@ func (c *comparison) detachPolicies(t *tableChange) {
 		if c.disturbs(t, sqltext.Words(condition)) {
 			c.emit(phaseDetach, t.oldID, "DROP "+policyOn(name, t.oldID))
 			delete(t.from.policies, name)
-			t.closeEarly = true
+			t.needsLock = true
 		}
 	}
 }

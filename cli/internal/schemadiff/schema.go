@@ -1,6 +1,6 @@
 // Package schemadiff computes the statements that turn one schema into another. It compares the
 // definitions that servers report, so it depends on the format of SHOW CREATE, but not on how a
-// schema was written. The comment in compare.go explains the order of the statements.
+// schema was written. The comment in release.go explains the order of the statements.
 //
 // Load, Empty and Restore delete everything on their server, which must be a temporary
 // one. The package starts no goroutines.
@@ -72,8 +72,9 @@ type object struct {
 	secrets   map[string]bool   // of a flow, by name; nil if unknown
 	sources   []topicSource
 	table     *table
-	hasSecret bool // of a model
-	strict    bool // of a namespace
+	locked    []string // the tables of a namespace that an unfinished migration has locked
+	hasSecret bool     // of a model
+	strict    bool     // of a namespace
 }
 
 // topicSource is an element of system.topics.sources.
@@ -127,20 +128,35 @@ func (s *Schema) likeMySQL(namespace string) bool {
 	return o != nil && o.options["compatibility"] == "'mysql'"
 }
 
-// Closed returns the tables that an unfinished migration has closed.
-func (s *Schema) Closed() (names []string) {
-	for _, o := range s.objects {
-		if o.table != nil && (o.table.closedByCheck || o.table.closedByPolicy) {
-			names = append(names, o.id.path())
-		} else if o.options[closedName] != "" {
-			names = append(names, o.id.path()+"."+filesTable)
+// Has reports whether there is a table or column with a name such as app.notes or app.notes.body.
+func (s *Schema) Has(path string) bool {
+	return slices.ContainsFunc(s.all(kindTable), func(o *object) bool {
+		column, ok := strings.CutPrefix(path, o.id.path()+".")
+		return path == o.id.path() || ok && o.table.has(column)
+	})
+}
+
+// with returns a copy of s in which o is added, or replaces the definition of the same name.
+func (s *Schema) with(o *object) *Schema {
+	next := &Schema{file: s.file, lines: s.lines}
+	for _, old := range s.objects {
+		if old.id == o.id {
+			old = o
 		}
-		for _, name := range o.lockedTables() {
-			names = append(names, o.id.path()+"."+name)
-		}
+		next.add(old)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	if next.byID[o.id] == nil {
+		next.add(o)
+	}
+	return next
+}
+
+// table returns nil for an unknown name.
+func (s *Schema) table(id objectID) *table {
+	if o := s.byID[id]; o != nil {
+		return o.table
+	}
+	return nil
 }
 
 // Only returns the definitions in some namespaces, and those that belong to none.

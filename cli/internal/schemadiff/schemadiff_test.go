@@ -1,9 +1,11 @@
 package schemadiff_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,9 +34,9 @@ func must[T any](value T, err error) func(*testing.T) T {
 }
 
 // server starts a temporary server.
-func server(t *testing.T) *client.Client {
+func server(t *testing.T, env ...string) *client.Client {
 	t.Setenv("PATH", filepath.Dir(testkit.Binary(t, "kalamdb-server"))+string(os.PathListSeparator)+os.Getenv("PATH"))
-	s := must(localserver.Temporary(t.Context(), t.TempDir()))(t)
+	s := must(localserver.Temporary(t.Context(), t.TempDir(), env...))(t)
 	t.Cleanup(func() { check(t, s.Close()) })
 	return s.Root
 }
@@ -89,6 +91,8 @@ func TestCompare_marks_losses(t *testing.T) {
 		{table + "a INT) WITH (HISTORY = '[30d|1d]')", "shortens"},
 		{table + "a INT) [WITH (HISTORY = '1d')|]", "shortens"},
 		{table + "a INT[|, INDEX ((a + 1))]) WITH (HISTORY = '1d')", "clears its history"},
+		{table + "a INT[|, b UUID NOT NULL DEFAULT UUID_V7()]) WITH (HISTORY = '1d')", "clears its history"},
+		{table + "a INT[|, b TEXT DEFAULT ULID(), c BIGINT DEFAULT SNOWFLAKE_ID()])", ""},
 		{table + "a DATE) [|WITH (RETAIN = '9d', RETAIN_BY = 'a')]", "deletes the rows"},
 		{table + "a INT[, b DATE) WITH (RETAIN = '9d', RETAIN_BY = 'b'|])", "drops column"},
 		{table + "a INT[|, b INT NOT NULL UNIQUE, c TEXT NOT NULL])", ""},
@@ -197,8 +201,13 @@ func TestCompare_repairs_a_broken_view(t *testing.T) {
 	}
 }
 
+// impatientServer starts a server on which a write waits only briefly for a lock.
+func impatientServer(t *testing.T) *client.Client {
+	return server(t, "KALAMDB_LIMITS_STATEMENT_TIMEOUT=2s")
+}
+
 func TestCompare_new_namespace_accepts_no_upload_before_its_rules(t *testing.T) {
-	c := server(t)
+	c := impatientServer(t)
 	target := load(t, server(t), header+"CREATE POLICY small ON user_files FOR INSERT CHECK (NEW.size < 3)")
 	query(t, c, "CREATE USER 'ana'")
 	upload := func(content string) error {
@@ -207,7 +216,7 @@ func TestCompare_new_namespace_accepts_no_upload_before_its_rules(t *testing.T) 
 		return err
 	}
 	for i, step := range must(schemadiff.Compare(new(schemadiff.Schema), target, nil))(t).Steps {
-		if err := upload("large"); i > 0 && !fault.Is(err, fault.PermissionDenied) {
+		if err := upload("large"); i > 0 && !fault.Is(err, fault.PermissionDenied) && !strings.Contains(fmt.Sprint(err), "kalam_locked") {
 			t.Errorf("an upload before %s: %v", step.SQL, err)
 		}
 		query(t, c, step.SQL)
@@ -260,7 +269,7 @@ func TestApply_reports_the_line_of_an_index(t *testing.T) {
 }
 
 func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
-	c, scratch := server(t), server(t)
+	c, scratch := impatientServer(t), server(t)
 	from, to := variants(strict + `CREATE SHARED TABLE p (a [INT|TEXT] PRIMARY KEY) WITH (ACCESS = 'restricted');
   CREATE SHARED TABLE k (a [INT|TEXT], FOREIGN KEY (a) REFERENCES p (a));
   CREATE PROCEDURE clear() DO (STEP d DELETE FROM app.p)`)
@@ -268,12 +277,13 @@ func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
 	old := load(t, c, from)
 	query(t, c, "INSERT INTO app.p VALUES (1); INSERT INTO app.k (a) VALUES (1)")
 	query(t, c, "CREATE USER 'backend' WITH PASSWORD 'a long password' ROLE service")
-	service := must(client.New(client.Options{URL: c.URL(), User: "backend", Password: "a long password"}))(t)
+	service := must(client.New(client.Options{URL: c.URL(), User: "backend", Password: "a long password", MaxAttempts: 1}))(t)
 	defer service.Close()
 	query(t, service, "INSERT INTO app.p VALUES (2)")
 	locked := 0
 	// Comparing again after each step shows that a resumed migration keeps the lock.
 	for steps := must(schemadiff.Compare(old, target, nil))(t).Steps; len(steps) > 0; {
+		steps = slices.DeleteFunc(steps, func(s schemadiff.Step) bool { return s.IsFill })
 		query(t, c, steps[0].SQL)
 		_, err := c.Exec(t.Context(), "CALL app.clear()")
 		if err == nil {

@@ -31,8 +31,6 @@ type table struct {
 	options     map[string]string   // without those that have their default
 	grants      map[privilege]grant // likewise
 	policies    map[string]string   // from FOR on
-
-	closedByCheck, closedByPolicy bool // a migration has stopped halfway
 }
 
 type column struct {
@@ -57,6 +55,19 @@ func (c column) formula() string {
 func (c column) needsValue() bool {
 	return c.formula() == "" && mentions(c.rest, "not") &&
 		!mentions(c.rest, "default", "auto_increment")
+}
+
+func (c column) nullable() column {
+	c.rest = strings.Replace(c.rest, " NOT NULL", "", 1)
+	return c
+}
+
+// hasExpression reports whether the column's default may use other columns.
+func (c column) hasExpression() bool { return strings.Contains(c.rest, " DEFAULT (") }
+
+// differsPerRow reports whether adding the column computes its default for each existing row.
+func (c column) differsPerRow() bool {
+	return c.hasExpression() || mentions(c.rest, "uuid_v7", "ulid", "snowflake_id")
 }
 
 func (c column) collation() string { return collateClause.FindString(c.rest) }
@@ -126,9 +137,6 @@ func parseTable(id objectID, sql string) (*table, error) {
 			return nil, errFormat(part)
 		}
 	}
-	t.closedByCheck, t.closedByPolicy = t.checks[closedName] != "", t.policies[closedName] != ""
-	delete(t.checks, closedName)
-	delete(t.policies, closedName)
 	if id.name == filesTable && t.has("sha256") && t.has("uploaded") {
 		t.removeBuiltInParts()
 	}
@@ -198,11 +206,8 @@ func (t *table) hasOwners() bool {
 	return t.kind != "SHARED" && t.options["SCOPE"] != "'namespace'"
 }
 
-// closingCheck returns a constraint that no row meets. It has to name a column without EMBED.
-func (t *table) closingCheck() string {
-	at := slices.IndexFunc(t.columns, func(c column) bool { return c.formula() == "" })
-	return "CONSTRAINT " + closedName + " CHECK (FALSE AND " +
-		t.columns[max(at, 0)].label + " IS NULL)"
+func (t *table) policyText() string {
+	return strings.Join(slices.Sorted(maps.Values(t.policies)), "\n")
 }
 
 // createSQL returns CREATE TABLE, without the rules.
@@ -222,9 +227,6 @@ func (t *table) createSQL() string {
 	}
 	for _, name := range sortedKeys(t.foreignKeys) {
 		parts = append(parts, t.foreignKeys[name].sql(name))
-	}
-	if t.closedByCheck {
-		parts = append(parts, t.closingCheck())
 	}
 	options := changedOptions(nil, t.options)
 	if t.hasOwners() && t.options["OWNERS"] == "" { // a STRICT namespace has another default

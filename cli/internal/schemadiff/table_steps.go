@@ -1,7 +1,6 @@
 package schemadiff
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -37,8 +36,8 @@ func (c *comparison) detachKeys(t *tableChange) {
 		}
 		for _, next := range t.to.foreignKeys {
 			if next.parent == k.parent {
-				c.closeForKey(t)
-				c.closeForKey(parent)
+				c.lockForKey(t)
+				c.lockForKey(parent)
 			}
 		}
 	}
@@ -48,9 +47,6 @@ func (c *comparison) detachKeys(t *tableChange) {
 // finishTable adds all other steps for a table.
 func (c *comparison) finishTable(t *tableChange) {
 	if t.to == nil || t.recreated {
-		if t.closeEarly {
-			c.close(phaseClose, t.oldID, t.from)
-		}
 		if t.recreated || t.displaced || c.to.byID[t.oldID.as(kindView)] != nil {
 			c.drop(phaseVacate, t.oldID)
 		} else if t.from.kind != "" {
@@ -77,6 +73,12 @@ func (c *comparison) finishTable(t *tableChange) {
 	c.emitAlter(phaseKeys, id, actions)
 	c.emitAlter(phaseRules, id, t.dropIndexes)
 	c.changeRules(t)
+	var drops, losses []string
+	for _, name := range t.droppedLast {
+		drops, losses = append(drops, "DROP COLUMN "+sqltext.Ident(name)),
+			append(losses, t.columnLoss(name))
+	}
+	c.emitAlter(phaseDropColumns, id, drops, losses...)
 }
 
 func (c *comparison) updateTable(t *tableChange) {
@@ -86,7 +88,8 @@ func (c *comparison) updateTable(t *tableChange) {
 	}
 	if t.to.kind == "" {
 		p = phaseFiles
-		if len(t.from.grants) == 0 && len(t.actions)+len(t.addIndexes) > 0 {
+		if len(t.from.grants) == 0 && len(t.from.columns) == 0 &&
+			len(t.actions)+len(t.addIndexes) > 0 {
 			// This grants nothing new, but creates the table if there has been no upload.
 			c.emit(phaseNamespaces, id, "GRANT SELECT ON "+id.sql()+" TO user")
 		}
@@ -94,9 +97,6 @@ func (c *comparison) updateTable(t *tableChange) {
 	c.emitAlter(p, id, t.actions, t.losses...)
 	for _, col := range t.required {
 		c.emitAlter(p, id, []string{"MODIFY COLUMN " + col.sql()})
-		c.last(p).Note = fmt.Sprintf("if %s has rows, give %s a DEFAULT in the schema, or fill it just "+
-			"before this statement of the migration: UPDATE %s SET %s = ...", id.path(), col.name,
-			t.to.allRows(), col.label)
 	}
 	losses := t.losses
 	if t.actions != nil {
@@ -126,17 +126,21 @@ func (t *table) allRows() string {
 func (c *comparison) createTable(t *tableChange) {
 	created := t.to.clone()
 	*t = tableChange{oldID: created.id, from: created, to: t.to, isNew: true}
-	created.grants, created.policies, created.closedByPolicy = nil, nil, false
+	created.grants, created.policies = nil, nil
 	maps.DeleteFunc(created.foreignKeys, func(_ string, k foreignKey) bool {
 		return slices.ContainsFunc(c.changes, func(p *tableChange) bool {
 			return (p.from == nil || p.recreated) && p.to.id == k.parent // it is created later
 		})
 	})
-	listens := func(o *object) bool {
-		return isSource(o.trigger, created.id) ||
-			slices.ContainsFunc(o.sources, func(s topicSource) bool { return isSource(s.Table, created.id) })
-	}
-	created.closedByCheck = created.closedByCheck || len(t.to.grants)+len(t.to.policies) > 0 ||
-		len(created.foreignKeys) < len(t.to.foreignKeys) || slices.ContainsFunc(c.to.objects, listens)
+	t.needsLock = len(t.to.grants)+len(t.to.policies) > 0 ||
+		len(created.foreignKeys) < len(t.to.foreignKeys) || c.to.hasListener(created.id)
 	c.emit(phaseCreate, created.id, created.createSQL())
+}
+
+// hasListener reports whether a flow or topic gets the changes of a table.
+func (s *Schema) hasListener(table objectID) bool {
+	return slices.ContainsFunc(s.objects, func(o *object) bool {
+		return isSource(o.trigger, table) ||
+			slices.ContainsFunc(o.sources, func(s topicSource) bool { return isSource(s.Table, table) })
+	})
 }

@@ -2,6 +2,7 @@ package sqltext
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -31,6 +32,18 @@ func Words(sql string) (words []string) {
 		}
 	}
 	return words
+}
+
+// ReplaceNames replaces the names in SQL that are keys of the map, which are in lower case. It
+// leaves strings, comments and the names of functions.
+func ReplaceNames(sql string, names map[string]string) string {
+	for _, at := range slices.Backward(wordPattern.FindAllStringIndex(sql, -1)) {
+		name, ok := names[strings.ToLower(Unquote(sql[at[0]:at[1]]))]
+		if ok && !strings.HasPrefix(sql[at[1]:], "(") {
+			sql = sql[:at[0]] + Ident(name) + sql[at[1]:]
+		}
+	}
+	return sql
 }
 
 // Split splits SQL at a comma or semicolon outside of quotes, comments and parentheses.

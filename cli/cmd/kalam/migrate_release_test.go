@@ -1,0 +1,266 @@
+package main_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+)
+
+// shortLockWait limits how long a write waits for a lock, which is half of this time.
+const shortLockWait = "KALAMDB_LIMITS_STATEMENT_TIMEOUT=4s"
+
+// app is a project whose first schema is released, with the users ana and ben.
+type app struct {
+	*kalam
+	t      *testing.T
+	server *testkit.Server
+	dir    string
+}
+
+func newApp(t *testing.T, schema string) *app {
+	t.Parallel()
+	s := testkit.Start(t, shortLockWait)
+	s.Process(t)
+	a := &app{t: t, server: s, dir: t.TempDir(), kalam: newKalam(t, "PATH="+filepath.Dir(testkit.Binary(t, "kalamdb-server")),
+		"KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)}
+	a.diff("init", schema)
+	a.migrate("")
+	testkit.Must(t, s.Root(), "CREATE USER 'ana'; CREATE USER 'ben'")
+	return a
+}
+
+func (a *app) path(name string) string { return filepath.Join(a.dir, "migrations", name) }
+
+func (a *app) save(schema string) {
+	writeFile(a.t, filepath.Join(a.dir, "schema.sql"), "CREATE NAMESPACE app STRICT; USE app;\n"+schema)
+}
+
+func (a *app) saveFill(sql string) { writeFile(a.t, filepath.Join(a.dir, "fill.sql"), sql) }
+
+func (a *app) diff(name, schema string, flags ...string) {
+	a.t.Helper()
+	a.save(schema)
+	a.want(0, "wrote", "", "", append([]string{"migrate", "diff", name, a.dir}, flags...)...)
+}
+
+func (a *app) refusesDiff(schema, says string, flags ...string) {
+	a.t.Helper()
+	a.save(schema)
+	a.want(1, "", says, "", append([]string{"migrate", "diff", "refused", a.dir}, flags...)...)
+}
+
+// migrate expects an error that contains says, or none if that is "".
+func (a *app) migrate(says string, flags ...string) {
+	a.t.Helper()
+	a.want(min(len(says), 1), "", says, "", append([]string{"migrate", a.path("")}, flags...)...)
+}
+
+func (a *app) edit(name, old, replacement string) {
+	a.t.Helper()
+	text := read(a.t, a.path(name))
+	if !strings.Contains(text, old) {
+		a.t.Fatalf("%s lacks %q:\n%s", name, old, text)
+	}
+	writeFile(a.t, a.path(name), strings.Replace(text, old, replacement, 1))
+}
+
+func (a *app) as(user, sql string) {
+	a.t.Helper()
+	a.want(0, "", "", "", "--as", user, "-c", sql)
+}
+
+func (a *app) wantRows(sql string, rows ...string) {
+	a.t.Helper()
+	var want [][]string
+	for _, row := range rows {
+		want = append(want, []string{row})
+	}
+	testkit.WantRows(a.t, a.server.Root(), sql, want...)
+}
+
+// branch generates a migration, and takes it out of the folder until merge is called.
+func (a *app) branch(schema string, flags ...string) (merge func()) {
+	a.t.Helper()
+	a.diff("ours", schema, flags...)
+	path := a.path("0002_ours.sql")
+	text := read(a.t, path)
+	if err := os.Remove(path); err != nil {
+		a.t.Fatal(err)
+	}
+	return func() { writeFile(a.t, path, text) }
+}
+
+const (
+	people      = "CREATE TABLE people (id INT PRIMARY KEY, name TEXT NOT NULL);"
+	splitPeople = "CREATE TABLE people (id INT PRIMARY KEY, given TEXT NOT NULL, family TEXT, CHECK (given <> 'x'));"
+	splitNames  = "UPDATE app.*.people SET given = SUBSTRING_INDEX(name, ' ', 1), family = SUBSTRING_INDEX(name, ' ', -1)"
+	allNames    = "SELECT CONCAT(given, '/', family) FROM app.*.people ORDER BY id"
+)
+
+func TestKalam_migrate_unlocks_after_a_failure_and_fills_again(t *testing.T) {
+	a := newApp(t, people)
+	a.as("ana", "INSERT INTO app.people VALUES (1, 'Ana Old'), (2, 'x y')")
+	a.saveFill("UPDATE app.people SET given = name")
+	a.refusesDiff(splitPeople, "write app.*.people", "--allow-drop")
+	a.saveFill(splitNames)
+	a.diff("split", splitPeople, "--allow-drop")
+	a.migrate("The lock was released") // by the CHECK, after NOT NULL has succeeded
+
+	a.as("ana", "UPDATE app.people SET name = 'Ana New' WHERE id = 1; UPDATE app.people SET name = 'Ex Why' WHERE id = 2")
+	a.as("ben", "INSERT INTO app.people (id, name) VALUES (3, 'Ben Late')")
+	a.migrate("")
+	a.wantRows(allNames, "Ana/New", "Ex/Why", "Ben/Late")
+}
+
+func TestKalam_migrate_does_not_repeat_a_fill_unless_it_is_marked(t *testing.T) {
+	a := newApp(t, people)
+	a.as("ana", "INSERT INTO app.people VALUES (1, 'x y')")
+	a.saveFill(splitNames + " WHERE given IS NULL")
+	a.diff("split", splitPeople, "--allow-drop")
+	a.migrate("The lock was released")
+	a.as("ana", "UPDATE app.people SET name = 'Ana New'")
+	a.migrate("has already run")
+	a.edit("0002_split.sql", "UPDATE", "-- repeatable\nUPDATE")
+	a.migrate("IS NULL would skip")
+	a.edit("0002_split.sql", "given IS NULL", "NOT (CONCAT(given, ' ', family) <=> name)")
+	a.migrate("")
+	a.wantRows(allNames, "Ana/New")
+}
+
+func TestKalam_migrate_converts_in_place_once(t *testing.T) {
+	const table = "CREATE TABLE items (id INT PRIMARY KEY, price INT, CHECK (price < 1000)"
+	a := newApp(t, table+");")
+	a.as("ana", "INSERT INTO app.items VALUES (1, 2)")
+	a.as("ben", "INSERT INTO app.items VALUES (2, 30)")
+	a.saveFill("UPDATE app.*.items SET price = price * 100")
+	a.diff("cents", table+", note TEXT);")
+	a.migrate("Still closed to users' writes: app.items") // ben's row does not fit
+	a.migrate("has changed some rows")
+	a.edit("0002_cents.sql", "* 100", "* 10 WHERE _owner = 'ben'")
+	a.migrate("has changed some rows")
+	a.migrate("", "--assume", "not-applied")
+	a.wantRows("SELECT price FROM app.*.items ORDER BY id", "200", "300")
+	a.as("ana", "DELETE FROM app.items")
+}
+
+func TestKalam_migrate_first_pass_precedes_the_lock_and_unique_keys(t *testing.T) {
+	a := newApp(t, people)
+	a.as("ana", "INSERT INTO app.people VALUES (1, 'same'), (2, 'same')")
+	a.diff("unique", "CREATE TABLE people (id INT PRIMARY KEY, name TEXT NOT NULL, UNIQUE (name));")
+	a.migrate("DUPLICATE_KEY")
+	a.as("ana", "INSERT INTO app.people VALUES (3, 'other')")
+	a.edit("0002_unique.sql", "-- END FILL", "-- repeatable\nUPDATE app.*.people SET name = CONCAT(name, id) WHERE name = 'same';\n"+
+		"INSERT INTO app.*.people (_owner, id, name) SELECT 'ana', 4, options->>'$.kalam_locked' FROM system.namespaces WHERE name = 'app';")
+	a.migrate("")
+	a.wantRows("SELECT name FROM app.*.people ORDER BY id", "same1", "same2", "other", "people")
+	a.as("ana", "DELETE FROM app.people")
+}
+
+func TestKalam_migrate_notices_a_removed_lock(t *testing.T) {
+	a := newApp(t, people)
+	a.as("ana", "INSERT INTO app.people VALUES (1, 'Ana Old')")
+	a.saveFill(splitNames)
+	a.diff("split", splitPeople, "--allow-drop")
+	const failing = "CREATE VIEW app.v AS SELECT 1; ALTER TABLE app.people ADD CHECK (id = 0);\n"
+	a.edit("0002_split.sql", "-- LOSES DATA", failing+"-- LOSES DATA")
+	a.migrate("Still closed")
+	testkit.Must(t, a.server.Root(), "ALTER NAMESPACE app SET (kalam_locked = '')")
+	a.as("ana", "UPDATE app.people SET name = 'Ana New'")
+	a.edit("0002_split.sql", "id = 0", "id > 0")
+	a.migrate("its lock was removed")
+	a.wantRows("SELECT name FROM app.*.people", "Ana New")
+}
+
+func TestKalam_migrate_rehearses_writes_and_dependants(t *testing.T) {
+	const procedure = "CREATE PROCEDURE names() DO (SELECT name FROM people);"
+	a := newApp(t, people+procedure+"CREATE PROCEDURE never() DO (SELECT 1 FROM missing);"+
+		"CREATE FLOW more ON RUN DO (INSERT INTO people (id, name) VALUES (1, 'a'));")
+	a.refusesDiff("CREATE TABLE people (id INT PRIMARY KEY);"+procedure, "would break procedure app.names", "--allow-drop")
+	for sql, says := range map[string]string{
+		"ALTER TABLE app.people ADD a INT; ALTER TABLE app.people MODIFY a INT NOT NULL": "would break flow app.more: column a requires a value",
+		"ALTER TABLE app.people ADD a INT; UPDATE app.*.people SET b = 1":                "Nothing was applied",
+		"ALTER TABLE app.people ADD a INT; ALTER TABLE app.people RENAME name TO b":      "procedure app.names: ",
+	} {
+		writeFile(t, a.path("0002.sql"), sql)
+		a.migrate(says)
+	}
+	writeFile(t, a.path("0003.sql"), "CREATE OR REPLACE PROCEDURE app.names() DO (SELECT b FROM people); DROP FLOW app.more")
+	writeFile(t, a.path("0002.sql"), "ALTER TABLE app.people ADD a INT; ALTER TABLE app.people RENAME name TO b")
+	a.migrate("")
+}
+
+func TestKalam_migrate_rebase(t *testing.T) {
+	table := func(price, name string) string {
+		return "CREATE TABLE rates (id INT PRIMARY KEY, price " + price + ", " + name + " TEXT);"
+	}
+	a := newApp(t, table("DECIMAL(10, 2)", "a"))
+	a.saveFill("-- free of charge\nUPDATE app.*.rates SET price = 0 WHERE price IS NULL")
+	merge := a.branch(table("DECIMAL(10, 2) NOT NULL", "b"), "--rename", "app.rates.a=b")
+	a.diff("theirs", table("DECIMAL(12, 4)", "a"))
+	a.migrate("")
+	a.as("ana", "INSERT INTO app.rates VALUES (1, 0.0049, 'kept'), (2, NULL, 'free')")
+	merge()
+	a.migrate("kalam migrate rebase")
+	if err := os.Rename(a.path("0002_ours.sql"), a.path("0003_ours.sql")); err != nil {
+		t.Fatal(err)
+	}
+	a.migrate("price is DECIMAL(12, 4) instead of DECIMAL(10, 2)", "--skip-checks")
+	a.refusesDiff(table("DECIMAL(12, 4) NOT NULL", "b"), "kalam migrate rebase 0003_ours.sql")
+	if err := os.RemoveAll(filepath.Join(a.dir, ".kalam")); err != nil { // as in a teammate's clone
+		t.Fatal(err)
+	}
+	a.want(0, "0003_ours.sql", "", "", "migrate", "rebase", a.path("0003_ours.sql"))
+	if text := read(t, a.path("0003_ours.sql")); !strings.Contains(text, "-- free of charge\nUPDATE") {
+		t.Errorf("the comment is lost:\n%s", text)
+	}
+	a.migrate("")
+	a.wantRows("SELECT CONCAT(price, b) FROM app.*.rates ORDER BY id", "0.0049kept", "0.0000free")
+}
+
+func TestKalam_migrate_independent_branches(t *testing.T) {
+	with := func(columns string) string { return strings.Replace(people, ");", columns+");", 1) }
+	a := newApp(t, people)
+	merge := a.branch(with(", ours INT UNIQUE") + "REVOKE UPDATE (ours) ON people FROM user;")
+	a.diff("theirs", with(", theirs INT")+"REVOKE UPDATE (theirs) ON people FROM user;")
+	a.migrate("")
+	merge()
+	text := read(t, a.path("0002_ours.sql"))
+	a.save(with(", theirs INT, ours INT UNIQUE") + "REVOKE UPDATE (ours, theirs) ON people FROM user;")
+	a.want(0, "renamed", "", "", "migrate", "rebase", a.path("0002_ours.sql"))
+	if read(t, a.path("0003_ours.sql")) != text {
+		t.Error("the file was written again")
+	}
+	a.migrate("")
+	a.want(0, "already match", "", "", "migrate", "diff", "none", a.dir)
+
+	a.diff("wider", with(", theirs BIGINT, ours INT UNIQUE")+"REVOKE UPDATE (ours, theirs) ON people FROM user;")
+	testkit.Must(t, a.server.Root(), "ALTER TABLE app.people MODIFY theirs INT DEFAULT 1")
+	a.migrate("--allow-drift")
+	a.migrate("", "--allow-drift")
+}
+
+func TestKalam_migrate_diff_remembers_renames(t *testing.T) {
+	named := func(name string) string { return strings.Replace(people, "name", name, 1) }
+	a := newApp(t, people)
+	a.branch(named("title"), "--rename", "app.people.name=title") // and its file is never restored
+	a.refusesDiff(named("label"), "was renamed to title", "--allow-drop")
+	a.saveFill("UPDATE app.*.people SET title = UPPER(title)") // with the new name, as in kalam dev
+	a.diff("again", named("title"), "--allow-drop")
+	a.as("ana", "INSERT INTO app.people VALUES (1, 'kept')")
+	a.migrate("")
+	a.wantRows("SELECT title FROM app.*.people", "KEPT")
+}
+
+func TestKalam_migrate_diff_refuses_what_it_cannot_do_safely(t *testing.T) {
+	keys := func(typ string) string {
+		return "CREATE TABLE p (id " + typ + " PRIMARY KEY); CREATE TABLE c (p " + typ + ", FOREIGN KEY (p) REFERENCES p (id));"
+	}
+	a := newApp(t, people+keys("INT"))
+	a.refusesDiff(people+keys("UUID"), "Add a column of the new type", "--allow-drop")
+	a.refusesDiff("CREATE TABLE people (id INT PRIMARY KEY, old TEXT NOT NULL, name INT NOT NULL);"+keys("INT"),
+		"before its name is free", "--rename", "app.people.name=old")
+}

@@ -1,0 +1,284 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/shell"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
+)
+
+// FillFile is where a project has the handwritten statements for its next migration.
+const FillFile = "fill.sql"
+
+// writes reports whether a step changes rows.
+func (s *step) writes() bool {
+	verb, _ := s.tokens().write()
+	return verb != "" || s.isTransaction() || s.verb() == "CALL"
+}
+
+// fingerprint identifies a step's text, wherever it is in its file.
+func (s *step) fingerprint() string { return checksum(trimLines(join(s.statements)))[:16] }
+
+// tables returns the tables that a step names, except for the server's own.
+func (s *step) tables() (list []tableName) {
+	for _, st := range s.statements {
+		for _, path := range steps.Scan("", tokenize(st.Text).unwrap(), nil).Tables {
+			name := nameOf(path, s.namespace)
+			if ident.IsPlainName(name.namespace) && ident.IsPlainName(name.name) && !slices.Contains(
+				[]string{"system", "information_schema", "mysql", "kalam_migrate"}, name.namespace) {
+				list = append(list, name)
+			}
+		}
+	}
+	return list
+}
+
+// mayFill reports whether a step may give a column its values, or delete the rows that lack one.
+func (s *step) mayFill(column string) bool {
+	verb, _ := s.tokens().write()
+	return !s.defines() && !s.isNeutral() && (verb != "update" || s.tokens().names()[column])
+}
+
+// names returns all words and quoted names.
+func (t tokens) names() columnSet {
+	names := columnSet{}
+	for i := range t {
+		if t.isName(i) && t[i].Value != "*" {
+			names[t[i].Value] = true
+		}
+	}
+	return names
+}
+
+func (t tokens) hasNotNull() bool { return t.after("not").is(0, "null") }
+
+type columnName struct {
+	table tableName
+	name  string
+}
+
+// columns returns the columns that the file changes with an action such as ADD COLUMN, each with
+// the rest of its last such action.
+func (f *File) columns(action string) map[columnName]tokens {
+	found := make(map[columnName]tokens)
+	for i := range f.steps {
+		if f.steps[i].verb() != "ALTER" {
+			continue
+		}
+		t := f.steps[i].tokens()[1:]
+		if !t.accept("table") {
+			continue
+		}
+		table := nameOf(t.path(), f.steps[i].namespace)
+		for _, a := range t.split(",") {
+			if a.accept(action) && a.accept("column") {
+				found[columnName{table, a.word()}] = append(tokens{}, a...)
+			}
+		}
+	}
+	return found
+}
+
+// update is the use of columns in an UPDATE. Any name counts as a column that it reads.
+type update struct {
+	table    tableName
+	assigned columnSet
+	sources  columnSet // the names in the assigned values, without those of functions
+	tested   columnSet // the names in the rest, except for those before IS NULL
+	// skipsFilled is set if the statement leaves out rows in which an assigned column has a value.
+	skipsFilled bool
+}
+
+// asUpdate returns nil unless the statement is an UPDATE.
+func asUpdate(sql, namespace string) *update {
+	t := tokenize(sql).unwrap()
+	verb, path := t.write()
+	if verb != "update" {
+		return nil
+	}
+	u := &update{table: nameOf(path, namespace), sources: columnSet{}, tested: columnSet{}}
+	u.assigned, t = cutAssigned(t, "set")
+	from, to := t.index("set"), t.index("where")
+	for i := range t {
+		switch {
+		case !t.isName(i) || t[i].Value == "*" || t.is(i+1, "(", ".") ||
+			t.is(i, "set", "null", "true", "false", "default", "current_timestamp") ||
+			t[i].Value[0] >= '0' && t[i].Value[0] <= '9':
+		case i > from && i < to:
+			u.sources[t[i].Value] = true
+		case u.assigned[t[i].Value] && t.is(i+1, "is") && t.is(i+2, "null"):
+			u.skipsFilled = !t[to:].names()["or"]
+		default:
+			u.tested[t[i].Value] = true
+		}
+	}
+	return u
+}
+
+func (u *update) reads(columns columnSet) bool {
+	for name := range columns {
+		if u.sources[name] || u.tested[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsOldApp reports whether the old app may write again after a handwritten step. It may not
+// after one that converts values in place, since old and new values could not be told apart.
+func (f *File) keepsOldApp(s *step) bool {
+	if !s.writes() || s.verb() == "CALL" && !s.repeatable {
+		return s.verb() == "SELECT"
+	}
+	added := f.columns("add")
+	return s.repeatable || !slices.ContainsFunc(s.statements, func(st shell.Statement) bool {
+		u := asUpdate(st.Text, s.namespace)
+		if u == nil {
+			return keyword(st.Text) == "CALL"
+		}
+		old := columnSet{}
+		for name := range u.assigned {
+			if added[columnName{u.table, name}] == nil {
+				old[name] = true
+			}
+		}
+		return u.reads(old)
+	})
+}
+
+// canRunAgain reports whether a second run of a step, after more writes of the app, leaves the rows
+// as a single run would.
+func (f *File) canRunAgain(s *step) bool {
+	u := asUpdate(s.statements[0].Text, s.namespace)
+	if s.repeatable || u == nil {
+		return s.repeatable
+	}
+	for i := range f.steps {
+		for _, st := range f.steps[i].statements {
+			if other := asUpdate(st.Text, ""); other != nil && u.reads(other.assigned) {
+				return false
+			}
+		}
+	}
+	if u.skipsFilled {
+		return len(u.sources) == 0
+	}
+	added := f.columns("add")
+	for name := range u.assigned {
+		if added[columnName{u.table, name}] == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// checkRepeatable refuses a repeatable UPDATE whose second pass would miss the app's edits of a
+// column that is then dropped.
+func (f *File) checkRepeatable() error {
+	for i := range f.steps {
+		s := &f.steps[i]
+		if !s.repeatable {
+			continue
+		}
+		u := asUpdate(s.statements[0].Text, s.namespace)
+		for column := range f.columns("drop") {
+			if u != nil && u.skipsFilled && u.sources[column.name] {
+				return invalid("line %d of %s is repeatable, but IS NULL would skip the rows whose %s is "+
+					"edited after the first pass; test for a difference instead, as in WHERE NOT (new_column "+
+					"<=> expression)", s.line(), f.Name, column.name)
+			}
+		}
+	}
+	return nil
+}
+
+// ReadFill returns the text of a FillFile, or "" if that is missing or has no statements.
+func ReadFill(path string) (string, error) {
+	data, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	text, err := Decode(path, data)
+	if err != nil {
+		return "", err
+	}
+	list, err := parseSteps(path, text)
+	if !slices.ContainsFunc(list, func(s step) bool { return s.verb() != "USE" }) {
+		return "", err
+	}
+	for _, end := range []string{"", ";", "\n;"} { // the last statement may lack its semicolon
+		var splitter shell.Splitter
+		if splitter.Feed(strings.TrimRight(text, " \t\n") + end + "\n"); splitter.Empty() {
+			return strings.TrimRight(text, " \t\n") + end, nil
+		}
+	}
+	return text, nil
+}
+
+// RunFill runs handwritten statements without recording them. On a temporary server, which has no
+// rows or accounts, it ignores the failures that come from that.
+func RunFill(ctx context.Context, c *client.Client, name, text string, temporary bool) error {
+	list, err := parseSteps(name, text)
+	if err != nil {
+		return err
+	}
+	f, m := &File{Name: name, steps: list}, silent(c)
+	for i := range f.steps {
+		s := &f.steps[i]
+		if err := m.checkReachesAll(ctx, f, s); err != nil {
+			return err
+		}
+		if failure := m.try(ctx, f, s); failure != nil && (!temporary || s.wouldFail(failure)) {
+			cause := fault.From(failure.Err)
+			return fault.New(cause.Code, "%s:%d: %s", name, failure.Statement.Line, cause.Message)
+		}
+	}
+	return nil
+}
+
+// checkReachesAll refuses a write that would reach only the caller's rows.
+func (m *Migrator) checkReachesAll(ctx context.Context, f *File, s *step) error {
+	verb, path := tokenize(s.statements[0].Text).write()
+	if verb == "" || len(path) > 2 {
+		return nil
+	}
+	table := nameOf(path, s.namespace)
+	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.tables "+
+		"WHERE namespace = $1 AND name = $2 AND kind = 'USER'", table.namespace, table.name)
+	if err != nil || len(res.Rows) == 0 {
+		return err
+	}
+	return invalid("%s:%d: the statement reaches only the rows of whoever runs it; write %s for all "+
+		"owners' rows", f.Name, s.line(), table.forAllOwners())
+}
+
+// NewStatements returns a fill without the statements whose fingerprints are in done, or "" if none
+// is left. It also returns the fingerprints of all.
+func NewStatements(name, text string, done []string) (rest string, all []string, _ error) {
+	list, err := parseSteps(name, text)
+	line, found := 1, false
+	for _, s := range list {
+		if all = append(all, s.fingerprint()); s.verb() != "USE" {
+			if slices.Contains(done, s.fingerprint()) {
+				continue
+			}
+			found = true
+		}
+		for _, st := range s.statements { // errors keep their line numbers
+			rest += strings.Repeat("\n", st.Line-line) + st.Text + ";"
+			line = st.Line + strings.Count(st.Text, "\n")
+		}
+	}
+	if !found {
+		rest = ""
+	}
+	return rest, all, err
+}
