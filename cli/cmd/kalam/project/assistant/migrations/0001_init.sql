@@ -1,17 +1,20 @@
--- Generated from schema.sql by kalam migrate diff.
+-- Generated from schema.sql by kalam migrate diff, in format 2.
+-- EXPECTS model chat: none
+-- EXPECTS model embedder: none
+-- EXPECTS namespace app: none
+
 CREATE NAMESPACE `app` STRICT;
+ALTER NAMESPACE `app` SET (kalam_locked = 'chats,turns,wallet');
 -- The secret comes from the environment variable KALAM_MODEL_CHAT_SECRET.
 CREATE MODEL `chat` WITH (api = 'openai', daily_tokens = 5000000, max_tokens = 1000, name = 'gpt-4o-mini', url = 'https://api.openai.com/v1', secret = ?);
 -- The secret comes from the environment variable KALAM_MODEL_EMBEDDER_SECRET.
 CREATE MODEL `embedder` WITH (api = 'openai', daily_tokens = 5000000, dimensions = 384, name = 'text-embedding-3-small', url = 'https://api.openai.com/v1', secret = ?);
--- kalam_closed refuses writes until a table's rules are complete.
 CREATE USER TABLE `app`.`chats` (
   `id` BIGINT NOT NULL,
   `opening` VARCHAR(80),
   `title` VARCHAR(80),
   `asked_at` DATETIME(3) NOT NULL DEFAULT NOW(),
-  PRIMARY KEY (`id`),
-  CONSTRAINT kalam_closed CHECK (FALSE AND `id` IS NULL)
+  PRIMARY KEY (`id`)
 ) WITH (DELETED_RETENTION = '1h', OWNERS = 'users');
 
 CREATE USER TABLE `app`.`turns` (
@@ -32,15 +35,13 @@ CREATE USER TABLE `app`.`turns` (
   INDEX `by_chat` (`chat`, `id`),
   VECTOR INDEX `by_meaning` (`meaning`),
   INDEX `by_state` (`state`),
-  FULLTEXT INDEX `by_words` (`question`, `answer`),
-  CONSTRAINT kalam_closed CHECK (FALSE AND `id` IS NULL)
+  FULLTEXT INDEX `by_words` (`question`, `answer`)
 ) WITH (DELETED_RETENTION = '1h', OWNERS = 'users');
 
 CREATE USER TABLE `app`.`wallet` (
   `id` INT NOT NULL,
   `credits` INT NOT NULL,
-  PRIMARY KEY (`id`),
-  CONSTRAINT kalam_closed CHECK (FALSE AND `id` IS NULL)
+  PRIMARY KEY (`id`)
 ) WITH (OWNERS = 'users');
 
 CREATE USER TABLE `app`.`notes` (
@@ -152,6 +153,4 @@ GRANT EXECUTE ON PROCEDURE `app`.`ask` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`erase` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`open_wallet` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`send` TO user;
-ALTER TABLE `app`.`chats` DROP CHECK kalam_closed;
-ALTER TABLE `app`.`turns` DROP CHECK kalam_closed;
-ALTER TABLE `app`.`wallet` DROP CHECK kalam_closed;
+ALTER NAMESPACE `app` SET (kalam_locked = '');

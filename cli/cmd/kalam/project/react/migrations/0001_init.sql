@@ -1,6 +1,8 @@
--- Generated from schema.sql by kalam migrate diff.
+-- Generated from schema.sql by kalam migrate diff, in format 2.
+-- EXPECTS namespace app: none
+
 CREATE NAMESPACE `app` STRICT;
--- kalam_closed refuses writes until a table's rules are complete.
+ALTER NAMESPACE `app` SET (kalam_locked = 'tasks');
 CREATE USER TABLE `app`.`tasks` (
   `id` BIGINT NOT NULL DEFAULT SNOWFLAKE_ID(),
   `title` VARCHAR(200) NOT NULL,
@@ -8,10 +10,9 @@ CREATE USER TABLE `app`.`tasks` (
   `added_by` TEXT NOT NULL DEFAULT CURRENT_USER_ID(),
   PRIMARY KEY (`id`),
   FULLTEXT INDEX `by_words` (`title`),
-  CONSTRAINT `title_not_empty` CHECK (TRIM(title) <> ''),
-  CONSTRAINT kalam_closed CHECK (FALSE AND `id` IS NULL)
+  CONSTRAINT `title_not_empty` CHECK (TRIM(title) <> '')
 ) WITH (OWNERS = 'groups');
 
 REVOKE INSERT (`added_by`, `id`), UPDATE (`added_by`, `id`) ON `app`.`tasks` FROM writer, admin;
 CREATE POLICY `delete_own_tasks` ON `app`.`tasks` FOR DELETE TO writer CHECK (OLD.added_by = CURRENT_USER());
-ALTER TABLE `app`.`tasks` DROP CHECK kalam_closed;
+ALTER NAMESPACE `app` SET (kalam_locked = '');
