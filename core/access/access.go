@@ -19,6 +19,8 @@ type Target struct {
 	ID      ident.UserID
 	Role    ident.Role // role of the account; user when there is none
 	Dropped bool
+	// Restorable is set for a dropped user whose rows RESTORE USER can bring back.
+	Restorable bool
 	// Created and Epoch are the account's, or zero. They tell successive users of an id apart.
 	Created time.Time
 	Epoch   int64

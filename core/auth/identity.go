@@ -23,6 +23,7 @@ func (s *Service) Target(id ident.UserID) (access.Target, error) {
 	}
 	return access.Target{
 		ID: id, Role: u.Role, Dropped: u.Deleted != nil, Created: u.Created, Epoch: u.Epoch,
+		Restorable: u.Deleted != nil && u.Erasure == "" && u.Erasing == nil,
 	}, nil
 }
 

@@ -47,12 +47,16 @@ func passesLock(id session.Identity, req *dispatch.Request, st *dialect.Statemen
 	isDirect := req.Depth <= 0 && st.Kind != dialect.Call
 	switch id.Role {
 	case ident.RoleDBA:
-		return isDirect && id.As == "" && st.As == "" ||
-			strings.HasPrefix(req.RequestID, migrationlock.RequestPrefix)
+		return isDirect && id.As == "" && st.As == "" || isMigration(id, req)
 	case ident.RoleSystem:
 		return isDirect && req.Depth != importmark.Owner
 	}
 	return false
+}
+
+// isMigration reports whether kalam migrate has sent a request.
+func isMigration(id session.Identity, req *dispatch.Request) bool {
+	return id.Role == ident.RoleDBA && strings.HasPrefix(req.RequestID, migrationlock.RequestPrefix)
 }
 
 func writesRows(k dialect.Kind) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
@@ -131,7 +132,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	rec, err := r.x.owners.Jobs.Start(ctx, kind, noted.jobTable, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
 		JSONParams: r.req.JSONParams, Source: noted.jobSource, TimeZone: zone, Collation: collation,
-		Now: noted.jobNow,
+		Now: noted.jobNow, WithDropped: isMigration(r.id, r.req),
 	}, identified)
 	if err == nil && kind == bulk.Insert && noted.jobSource.Table == 0 {
 		// It has one step for each shard. Scripts expect their next statement to see the rows.
@@ -171,4 +172,11 @@ func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.S
 		req.MySQL.Zone = sysvar.Zone(st.TimeZone)
 	}
 	return x.sessions.Run(ctx, st.By, req, discard)
+}
+
+// lookupAsRestored is lookupTarget for a step that includes the dropped users.
+func (x *Executor) lookupAsRestored(user ident.UserID) (access.Target, error) {
+	target, err := x.lookupTarget(user)
+	target.Dropped = target.Dropped && !target.Restorable
+	return target, err
 }

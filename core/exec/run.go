@@ -440,6 +440,9 @@ func (r *run) rights(s *reading.State) *access.Rights {
 
 func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 	rights := access.Rights{ID: r.id, Catalog: s.Catalog, Lookup: r.x.lookupTarget, Groups: g}
+	if r.req.Step != nil && r.req.Step.WithDropped {
+		rights.Lookup = r.x.lookupAsRestored
+	}
 	if r.seesTemporary() {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}

@@ -161,6 +161,11 @@ func (d *migrationDiff) plan(ctx context.Context, files []*migrate.File,
 		return slices.Contains(confirmed, r) || slices.ContainsFunc(files,
 			func(f *migrate.File) bool { return slices.Contains(f.Renames(), r) })
 	})
+	for _, f := range files { // another branch may have renamed the same table or column
+		for _, r := range f.Renames() {
+			confirmed, unwritten = r.ApplyTo(confirmed, from), r.ApplyTo(unwritten, from)
+		}
+	}
 	plan, err := d.compare(from, slices.Concat(schemadiff.Harmless(unwritten, from, d.target), confirmed))
 	if err != nil {
 		return nil, err
@@ -169,10 +174,13 @@ func (d *migrationDiff) plan(ctx context.Context, files []*migrate.File,
 		return nil, notWritten("%s", strings.Join(plan.Unsafe, ". Also, "))
 	}
 	plan.RunFill = func(ctx context.Context, c *client.Client, text string) error {
-		return migrate.RunFill(ctx, c, d.fillName, text, true)
+		return migrate.RunFill(ctx, c, d.fillName, text, true, os.Stderr)
 	}
 	if err := plan.Verify(ctx, d.temp); err != nil {
 		return nil, err
+	}
+	if err := migrate.CheckScript(plan.Script()); err != nil {
+		return nil, notWritten("%s", fault.From(err).Message)
 	}
 	if broken, err := schemadiff.NewlyBroken(ctx, d.temp, from); err != nil {
 		return nil, err

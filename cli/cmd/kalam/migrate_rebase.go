@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -89,7 +90,7 @@ func (r *migrationRebase) selectFiles(ctx context.Context, args []string) error 
 }
 
 func (r *migrationRebase) run(ctx context.Context) error {
-	if err := r.replay(ctx, r.released); err != nil {
+	if err := cmp.Or(r.checkFills(), r.replay(ctx, r.released)); err != nil {
 		return err
 	}
 	// Files stay as they are up to the first conflict. The rest become one, since only the schema
@@ -119,11 +120,27 @@ func (r *migrationRebase) run(ctx context.Context) error {
 		if err := schemadiff.Restore(ctx, r.temp, r.target); err != nil {
 			return err
 		}
-		if err := migrate.RunFill(ctx, r.temp, r.fillName, later, true); err != nil {
+		if err := migrate.RunFill(ctx, r.temp, r.fillName, later, true, os.Stderr); err != nil {
 			return err
 		}
 	}
 	return r.replace(kept, replaced, plan, later)
+}
+
+// checkFills refuses handwritten statements that were written without knowing of another branch's,
+// which change the same values.
+func (r *migrationRebase) checkFills() error {
+	for _, ours := range r.pending {
+		for _, theirs := range r.released {
+			column := ours.ConflictWith(theirs)
+			if column != "" && theirs.Number >= r.pending[0].Number && !r.allowDrift {
+				return notWritten("%s has changed the values of %s, which a statement in %s uses. Delete "+
+					"that if its work is done; otherwise check it, and pass --allow-drift", theirs.Name,
+					column, ours.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // collect takes the handwritten statements, renames and accepted losses from the files that are

@@ -125,7 +125,7 @@ func TestKalam_migrate_does_not_repeat_a_fill_unless_it_is_marked(t *testing.T) 
 	a.as("ana", "UPDATE app.people SET name = 'Ana New'")
 	a.migrate("has already run")
 	a.edit("0002_split.sql", "UPDATE", "-- repeatable\nUPDATE")
-	a.migrate("IS NULL would skip")
+	a.migrate("its condition would skip")
 	a.edit("0002_split.sql", "given IS NULL", "NOT (CONCAT(given, ' ', family) <=> name)")
 	a.migrate("")
 	a.wantRows(allNames, "Ana/New")
@@ -263,4 +263,79 @@ func TestKalam_migrate_diff_refuses_what_it_cannot_do_safely(t *testing.T) {
 	a.refusesDiff(people+keys("UUID"), "Add a column of the new type", "--allow-drop")
 	a.refusesDiff("CREATE TABLE people (id INT PRIMARY KEY, old TEXT NOT NULL, name INT NOT NULL);"+keys("INT"),
 		"before its name is free", "--rename", "app.people.name=old")
+}
+
+func TestKalam_migrate_does_not_repeat_a_fill_with_a_condition(t *testing.T) {
+	a := newApp(t, "CREATE TABLE t (id INT PRIMARY KEY, phone TEXT, n TEXT);")
+	a.as("ana", "INSERT INTO app.t VALUES (1, '555', '1'), (2, NULL, 'bad')")
+	const next, fill = "CREATE TABLE t (id INT PRIMARY KEY, digits TEXT, n INT);", "UPDATE app.*.t SET digits = phone WHERE phone IS NOT NULL"
+	a.saveFill("-- repeatable\n" + fill)
+	a.refusesDiff(next, "its condition would skip", "--allow-drop")
+	a.saveFill(fill)
+	a.diff("digits", next, "--allow-drop")
+	a.migrate("The lock was released")
+	a.as("ana", "UPDATE app.t SET phone = NULL, n = '2'")
+	a.migrate("has already run")
+	a.edit("0002_digits.sql", "phone IS NOT NULL", "digits IS NULL")
+	a.migrate("has already run")
+	a.edit("0002_digits.sql", " WHERE digits IS NULL", "")
+	a.migrate("")
+	a.wantRows("SELECT COUNT(digits) FROM app.*.t", "0")
+}
+
+func TestKalam_migrate_fills_the_rows_of_dropped_users(t *testing.T) {
+	const log = "CREATE TABLE log (name TEXT);"
+	a := newApp(t, people)
+	a.as("ben", "INSERT INTO app.people VALUES (1, 'Ben Gone')")
+	testkit.Must(t, a.server.Root(), "DROP USER 'ben'")
+	a.saveFill(splitNames + "; INSERT INTO app.*.log (_owner, name) SELECT _owner, name FROM app.*.people")
+	a.diff("split", splitPeople+log, "--allow-drop")
+	a.migrate("")
+	a.wantRows(allNames)
+	testkit.Must(t, a.server.Root(), "RESTORE USER 'ben'")
+	a.wantRows(allNames, "Ben/Gone")
+	a.wantRows("SELECT name FROM app.*.log", "Ben Gone")
+}
+
+func TestKalam_migrate_fill_changes_nothing_else(t *testing.T) {
+	table := func(a, b string) string {
+		return "CREATE TABLE t (id INT PRIMARY KEY, a " + a + ", b " + b + ", at TIMESTAMP ON UPDATE CURRENT_TIMESTAMP);" +
+			"CREATE FLOW tell ON UPDATE OF t DO (SELECT 1);"
+	}
+	a := newApp(t, table("INT", "BIGINT"))
+	a.as("ana", "INSERT INTO app.t VALUES (1, 1250, 5, '2020-01-01')")
+	const fill = "UPDATE app.*.t SET a = a / 100, b = b / 100"
+	a.saveFill(fill)
+	a.refusesDiff(table("DECIMAL(14, 2)", "DECIMAL(9, 2)"), "add at = at", "--allow-drop")
+	a.saveFill(fill + ", at = at")
+	a.refusesDiff(table("DECIMAL(14, 2)", "DOUBLE"), "would be rounded", "--allow-drop")
+	a.save(table("DECIMAL(14, 2)", "DECIMAL(9, 2)"))
+	a.want(0, "wrote", "starts the flow app.tell", "", "migrate", "diff", "units", a.dir, "--allow-drop")
+	a.edit("0002_units.sql", ", at = at", " /**/")
+	a.migrate("add at = at")
+	a.edit("0002_units.sql", " /**/", ", at = at")
+	a.migrate("")
+	a.wantRows("SELECT CONCAT_WS(' ', a, b, YEAR(at)) FROM app.*.t", "12.50 0.05 2020")
+}
+
+func TestKalam_migrate_rebase_over_a_rename_and_a_fill(t *testing.T) {
+	table := func(name, column string) string {
+		return "CREATE TABLE " + name + " (id INT PRIMARY KEY, " + column + " TEXT, n INT); CREATE TABLE prices (cents INT);"
+	}
+	const fill = "UPDATE app.*.prices SET cents = cents * 100;"
+	a := newApp(t, table("t", "a"))
+	a.as("ana", "INSERT INTO app.t VALUES (1, 'kept', 1); INSERT INTO app.prices (cents) VALUES (5)")
+	a.saveFill(fill)
+	merge := a.branch(table("t", "b"), "--rename", "app.t.a=b")
+	a.saveFill(fill)
+	a.diff("theirs", table("u", "a"), "--rename", "app.t=u")
+	a.migrate("")
+	merge()
+	a.save(table("u", "b"))
+	rebase := []string{"migrate", "rebase", a.path("0002_ours.sql"), "--allow-drop"}
+	a.want(1, "", "has changed the values of app.prices.cents", "", rebase...)
+	a.edit("0002_ours.sql", fill, "")
+	a.want(0, "wrote", "", "", rebase...)
+	a.migrate("")
+	a.wantRows(`SELECT CONCAT(b, cents) FROM app."ana".u, app."ana".prices`, "kept500")
 }

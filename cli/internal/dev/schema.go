@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -78,7 +79,12 @@ func (s *session) warnOfNew(warnings []string) {
 
 func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan, next *release) error {
 	plan.RunFill = func(ctx context.Context, c *client.Client, text string) error {
-		return migrate.RunFill(ctx, c, next.fillName, text, false)
+		return migrate.RunFill(ctx, c, next.fillName, text, false, io.Discard)
+	}
+	if next.fill != "" {
+		if err := migrate.CheckScript(plan.Script()); err != nil {
+			return err
+		}
 	}
 	apply := func() error {
 		if err := plan.Apply(ctx, s.db.server.Root); err != nil {

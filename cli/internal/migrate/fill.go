@@ -1,8 +1,10 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -95,6 +97,8 @@ type update struct {
 	tested   columnSet // the names in the rest, except for those before IS NULL
 	// skipsFilled is set if the statement leaves out rows in which an assigned column has a value.
 	skipsFilled bool
+	condition   tokens // from WHERE or LIMIT on
+	joins       bool
 }
 
 // asUpdate returns nil unless the statement is an UPDATE.
@@ -106,7 +110,8 @@ func asUpdate(sql, namespace string) *update {
 	}
 	u := &update{table: nameOf(path, namespace), sources: columnSet{}, tested: columnSet{}}
 	u.assigned, t = cutAssigned(t, "set")
-	from, to := t.index("set"), t.index("where")
+	from, to := t.index("set"), t.index("where", "limit")
+	u.condition, u.joins = t[to:], t[:from].index("join", ",") < from
 	for i := range t {
 		switch {
 		case !t.isName(i) || t[i].Value == "*" || t.is(i+1, "(", ".") ||
@@ -168,8 +173,10 @@ func (f *File) canRunAgain(s *step) bool {
 			}
 		}
 	}
-	if u.skipsFilled {
-		return len(u.sources) == 0
+	// A row that no longer matches would keep the value from the first run.
+	if u.joins || len(u.condition) > 0 {
+		onlyNulls := u.skipsFilled && len(u.condition) == len([]string{"where", "a", "is", "null"})
+		return onlyNulls && !u.joins && len(u.sources) == 0
 	}
 	added := f.columns("add")
 	for name := range u.assigned {
@@ -180,24 +187,16 @@ func (f *File) canRunAgain(s *step) bool {
 	return true
 }
 
-// checkRepeatable refuses a repeatable UPDATE whose second pass would miss the app's edits of a
-// column that is then dropped.
-func (f *File) checkRepeatable() error {
-	for i := range f.steps {
-		s := &f.steps[i]
-		if !s.repeatable {
-			continue
-		}
-		u := asUpdate(s.statements[0].Text, s.namespace)
-		for column := range f.columns("drop") {
-			if u != nil && u.skipsFilled && u.sources[column.name] {
-				return invalid("line %d of %s is repeatable, but IS NULL would skip the rows whose %s is "+
-					"edited after the first pass; test for a difference instead, as in WHERE NOT (new_column "+
-					"<=> expression)", s.line(), f.Name, column.name)
-			}
+// missesEdits reports whether a second run would leave some rows as the first one has filled them,
+// although a column that they are filled from was edited in between.
+func (u *update) missesEdits(source string) bool {
+	names := u.condition.names()
+	for name := range u.assigned {
+		if names[name] {
+			return u.skipsFilled && u.sources[source]
 		}
 	}
-	return nil
+	return names[source]
 }
 
 // ReadFill returns the text of a FillFile, or "" if that is missing or has no statements.
@@ -225,15 +224,18 @@ func ReadFill(path string) (string, error) {
 
 // RunFill runs handwritten statements without recording them. On a temporary server, which has no
 // rows or accounts, it ignores the failures that come from that.
-func RunFill(ctx context.Context, c *client.Client, name, text string, temporary bool) error {
+func RunFill(ctx context.Context, c *client.Client, name, text string, temporary bool,
+	warnings io.Writer,
+) error {
 	list, err := parseSteps(name, text)
 	if err != nil {
 		return err
 	}
 	f, m := &File{Name: name, steps: list}, silent(c)
+	reporter := &Migrator{Options: Options{Warnings: warnings}}
 	for i := range f.steps {
 		s := &f.steps[i]
-		if err := m.checkReachesAll(ctx, f, s); err != nil {
+		if err := cmp.Or(checkReachesAll(ctx, c, f, s), reporter.checkSideEffects(ctx, c, f, s)); err != nil {
 			return err
 		}
 		if failure := m.try(ctx, f, s); failure != nil && (!temporary || s.wouldFail(failure)) {
@@ -242,22 +244,6 @@ func RunFill(ctx context.Context, c *client.Client, name, text string, temporary
 		}
 	}
 	return nil
-}
-
-// checkReachesAll refuses a write that would reach only the caller's rows.
-func (m *Migrator) checkReachesAll(ctx context.Context, f *File, s *step) error {
-	verb, path := tokenize(s.statements[0].Text).write()
-	if verb == "" || len(path) > 2 {
-		return nil
-	}
-	table := nameOf(path, s.namespace)
-	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.tables "+
-		"WHERE namespace = $1 AND name = $2 AND kind = 'USER'", table.namespace, table.name)
-	if err != nil || len(res.Rows) == 0 {
-		return err
-	}
-	return invalid("%s:%d: the statement reaches only the rows of whoever runs it; write %s for all "+
-		"owners' rows", f.Name, s.line(), table.forAllOwners())
 }
 
 // NewStatements returns a fill without the statements whose fingerprints are in done, or "" if none

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,7 +126,7 @@ func (f *File) planLocks() error {
 			f.prepareLock(i)
 		}
 	}
-	return f.checkRepeatable()
+	return cmp.Or(f.checkRepeatable(), f.checkRounding())
 }
 
 // prepareLock derives the steps that belong to the one which takes a lock.
@@ -271,20 +272,31 @@ func (m *Migrator) release(ctx context.Context, f *File, r record, reason string
 
 // checkRunsOnce refuses to go on if a step that has changed rows would change them again.
 func (f *File) checkRunsOnce(r record) error {
-	const advice = "If it gives the same result when it runs twice, write -- repeatable on the line " +
-		"above it. Otherwise undo its changes, or limit it to the other rows, and pass --assume " +
-		"not-applied"
+	const repeatable = "If it may run any number of times, write -- repeatable on the line above it."
 	if s := &f.steps[r.StepsDone]; slices.Contains(r.Ran, partlyApplied) && !s.repeatable {
-		return refuse("the statement at line %d of %s has changed some rows before it failed, so it "+
-			"is not run again. %s", s.line(), f.Name, advice)
+		return refuse("the statement at line %d of %s has changed some rows before it failed, so it is "+
+			"not run again. %s Otherwise undo its changes, or limit it to the other rows, and pass "+
+			"--assume not-applied", s.line(), f.Name, repeatable)
 	}
 	for i := r.StepsDone; i < len(f.steps) && len(r.Ran) > 0; i++ {
-		if s := &f.steps[i]; slices.Contains(r.Ran, s.fingerprint()) && !s.repeatable {
+		// An edit gives a statement another fingerprint, but does not take back what it has done.
+		s := &f.steps[i]
+		if s.writes() && !f.canRunAgain(s) && !slices.Contains(r.Ran, partlyApplied) &&
+			(slices.Contains(r.Ran, s.fingerprint()) || !f.hasAll(r.Ran)) {
 			return refuse("line %d of %s has already run, but the lock was released since, so it has "+
-				"missed the app's latest writes. %s", s.line(), f.Name, advice)
+				"missed the app's latest writes. %s Otherwise undo its changes, for example by setting the "+
+				"new column to NULL or emptying the new table, and pass --assume not-applied", s.line(),
+				f.Name, repeatable)
 		}
 	}
 	return nil
+}
+
+// hasAll reports whether the file has a step for each fingerprint.
+func (f *File) hasAll(fingerprints []string) bool {
+	return !slices.ContainsFunc(fingerprints, func(wanted string) bool {
+		return !slices.ContainsFunc(f.steps, func(s step) bool { return s.fingerprint() == wanted })
+	})
 }
 
 // handleFailure releases the lock if it can, and adds the state of the tables to a run's error.

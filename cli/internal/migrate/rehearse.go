@@ -148,6 +148,11 @@ func (m *Migrator) rehearse(ctx context.Context, actual *schemadiff.Schema, file
 			if !dryRun && !s.defines() && !s.writes() {
 				continue
 			}
+			if f.format == lockingFormat {
+				if err := m.checkSideEffects(ctx, temp.Client, f, s); err != nil {
+					return err
+				}
+			}
 			switch failure := temp.try(ctx, f, s); {
 			case failure == nil:
 				passed += len(s.statements)

@@ -247,8 +247,10 @@ func (c *comparison) topics() {
 				fmt.Sprintf("%s misses the changes of %s while that is not its source", o.id, s.Table))
 		}
 		for _, s := range o.sources {
-			if !dropped[s.Table] && slices.ContainsFunc(old.sources, s.isPartOf) {
-				continue
+			if at := slices.IndexFunc(old.sources, s.isLike); at >= 0 && !dropped[s.Table] {
+				if s.On = without(s.On, old.sources[at].On); len(s.On) == 0 {
+					continue
+				}
 			}
 			if s.Where != "" {
 				s.Where = " WHERE " + s.Where
@@ -259,9 +261,13 @@ func (c *comparison) topics() {
 	}
 }
 
+// isLike reports whether two sources differ at most in their events.
+func (s topicSource) isLike(other topicSource) bool {
+	return s.Table == other.Table && s.Where == other.Where && s.Payload == other.Payload
+}
+
 func (s topicSource) isPartOf(other topicSource) bool {
-	return s.Table == other.Table && s.Where == other.Where && s.Payload == other.Payload &&
-		len(without(s.On, other.On)) == 0
+	return s.isLike(other) && len(without(s.On, other.On)) == 0
 }
 
 // contents has what is lost when a definition is dropped.

@@ -1,6 +1,7 @@
 package schemadiff
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 func (t *tableChange) retype(old, next column) {
 	t.retyped = append(t.retyped, next.name)
 	from, to := parseType(old.typ), parseType(next.typ)
-	if !to.holds(from) {
+	if t.copies = t.copies || to.family != from.family; !to.holds(from) {
 		t.copies = true
 		t.lose("converts column %s.%s from %s to %s, which may change or refuse values",
 			t.oldID.path(), next.name, old.typ, next.typ)
@@ -78,8 +79,41 @@ func parseType(sql string) columnType {
 
 // holds reports whether t is known to represent every value of another type exactly.
 func (t columnType) holds(other columnType) bool {
+	const doubleDigits = 15
+	switch {
+	case other.isInteger() && t.family == "DECIMAL":
+		return t.size >= other.digits()
+	case other.isInteger() && t.family == "FLOAT":
+		return t.size == 8 && other.digits() <= doubleDigits
+	}
 	return t.family == other.family && t.size >= other.size && t.scale >= other.scale &&
 		len(without(other.labels, t.labels)) == 0
+}
+
+func (t columnType) isInteger() bool { return strings.HasPrefix(t.family, "INT") }
+
+// digits returns how many digits an integer or decimal may have before the point.
+func (t columnType) digits() int {
+	if t.isInteger() {
+		return map[int]int{1: 3, 2: 5, 4: 10, 8: 20}[t.size]
+	}
+	return t.size
+}
+
+var leadingType = regexp.MustCompile(`^\w+(?:\([\d, ]+\))?(?: UNSIGNED)?`)
+
+// Rounds reports whether a column would round values that it keeps with its next definition.
+func Rounds(definition, next string) bool {
+	from, to := parseType(leadingType.FindString(definition)), parseType(leadingType.FindString(next))
+	switch {
+	case from.isInteger(), from.family == "DECIMAL":
+		return to.scale > from.scale || to.family == "FLOAT" || to.family == "TEXT"
+	case from.family == "FLOAT":
+		return from.size == 4 && (to.family == "DECIMAL" || to.family == "FLOAT" && to.size == 8)
+	case from.family == "DATE", strings.Contains(from.family, "TIME"):
+		return strings.Contains(to.family, "TIME") && (from.family == "DATE" || to.size > from.size)
+	}
+	return false
 }
 
 // period returns the duration in a table option, or 0 if it has none.

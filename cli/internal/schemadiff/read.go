@@ -172,9 +172,16 @@ func readFlow(o *object, row client.Row) error {
 func readTopic(o *object, row client.Row) error {
 	o.text = fmt.Sprintf("%s PARTITIONS %s WITH (order = '%s')",
 		o.id.typed(), row.Text(1), row.Text(2))
-	err := json.Unmarshal([]byte(row.Text(3)), &o.sources)
-	for _, source := range o.sources {
-		slices.Sort(source.On)
+	var sources []topicSource
+	err := json.Unmarshal([]byte(row.Text(3)), &sources)
+	for _, s := range sources { // it makes no difference how many statements have added the events
+		if at := slices.IndexFunc(o.sources, s.isLike); at >= 0 {
+			s.On = append(s.On, o.sources[at].On...)
+			o.sources = slices.Delete(o.sources, at, at+1)
+		}
+		slices.Sort(s.On)
+		s.On = slices.Compact(s.On)
+		o.sources = append(o.sources, s)
 	}
 	slices.SortFunc(o.sources, func(a, b topicSource) int {
 		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))

@@ -177,10 +177,15 @@ func (r *release) widen(t *tableChange, selected func(column string) bool) []Ste
 				}
 			} else if to.holds(from) {
 				old.typ = next.typ
+			} else if precision := from.digits() + to.scale; to.family == "DECIMAL" && precision <= maxPrecision &&
+				to.scale > from.scale && (from.isInteger() || from.family == to.family) {
+				old.typ = fmt.Sprintf("DECIMAL(%d, %d)", precision, to.scale)
 			}
 		})
 	})
 }
+
+const maxPrecision = 38 // of a DECIMAL
 
 func (t *tableChange) newName(column string) string {
 	for _, r := range t.renames {

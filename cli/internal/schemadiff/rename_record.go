@@ -90,3 +90,15 @@ func (p *Plan) Drops(path string) bool {
 			strings.Contains(loss, "drops table "+path+" with ") && !p.to.Has(path)
 	})
 }
+
+// ApplyTo returns other renames as they must be after r has led to the schema now.
+func (r Rename) ApplyTo(others []Rename, now *Schema) []Rename {
+	others = slices.Clone(others)
+	for i, other := range others {
+		rest, ok := strings.CutPrefix(other.From+".", r.From+".")
+		if ok && other != r && !now.Has(r.From) {
+			others[i].From = strings.TrimSuffix(r.newPath()+"."+rest, ".")
+		}
+	}
+	return others
+}

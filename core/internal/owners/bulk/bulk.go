@@ -85,6 +85,9 @@ type Statement struct {
 	Source     Source // of an INSERT, for Start
 	// Now is NOW() for all steps of a statement with AS OF. If it is zero, each step has its own.
 	Now time.Time
+	// WithDropped includes the dropped users who can be restored. A migration needs that, because its
+	// schema changes apply to their rows too.
+	WithDropped bool
 }
 
 // Options are the dependencies of Jobs. The functions are not called before the first job.
@@ -133,6 +136,7 @@ const (
 	paramTimeZone    = "time_zone"
 	paramCollation   = "collation"
 	paramNow         = "now"
+	paramWithDropped = "with_dropped"
 	paramTransfer    = "transfer"
 	paramRole        = "role"
 	paramAccountRole = "account_role" // when the job was started; a token may claim another
@@ -171,6 +175,9 @@ func (j *Jobs) Start(
 	}
 	if st.Collation != "" {
 		params[paramCollation] = st.Collation
+	}
+	if st.WithDropped {
+		params[paramWithDropped] = "true"
 	}
 	if !st.Now.IsZero() {
 		params[paramNow] = st.Now.UTC().Format(time.RFC3339Nano)
@@ -287,7 +294,7 @@ func (j *Jobs) statementOf(r *job.Request) (*Statement, error) {
 	st := &Statement{By: session.Identity{Caller: r.Owner, Role: ident.Role(r.Params[paramRole])},
 		SQL: r.Params[paramSQL], Namespace: ident.NamespaceID(r.Params[paramNamespace]),
 		JSONParams: r.Params[paramJSON] == "true", Depth: r.Depth, TimeZone: r.Params[paramTimeZone],
-		Collation: r.Params[paramCollation]}
+		Collation: r.Params[paramCollation], WithDropped: r.Params[paramWithDropped] == "true"}
 	account, err := j.opts.Account(r.Owner)
 	switch {
 	case err != nil:

@@ -276,7 +276,7 @@ func (r *shardRun) changeOwner(ctx context.Context, st *Statement, owner ident.U
 			err = fault.New(fault.Internal, "a step of the job panicked: %v", p)
 		}
 	}()
-	step := &Step{Owner: owner, Now: st.Now, shard: r, limit: stepRows}
+	step := &Step{Owner: owner, Now: st.Now, WithDropped: st.WithDropped, shard: r, limit: stepRows}
 	for {
 		err := r.opts.Run(ctx, st, step)
 		switch code := fault.CodeOf(err); {

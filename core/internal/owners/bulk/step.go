@@ -42,7 +42,9 @@ func OwnerOf(document []byte) (ident.UserID, error) {
 // plans the statement, and Checkpoint before it proposes the writes.
 type Step struct {
 	Owner ident.UserID // "" for all owners of the shard
-	Now   time.Time    // see Statement
+	// See Statement for these.
+	Now         time.Time
+	WithDropped bool
 
 	shard *shardRun
 	limit int    // of rows

@@ -1,0 +1,153 @@
+package migrate
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+)
+
+// CheckScript returns the reason why kalam migrate would refuse the text of a file, or nil.
+func CheckScript(text string) error {
+	f, err := parseFile(0, "the migration", []byte(text))
+	if err != nil {
+		return err
+	}
+	return f.invalid
+}
+
+// checkRepeatable refuses a repeatable UPDATE whose second pass would miss the app's edits of a
+// column that is then dropped.
+func (f *File) checkRepeatable() error {
+	for i := range f.steps {
+		s := &f.steps[i]
+		if !s.repeatable {
+			continue
+		}
+		u := asUpdate(s.statements[0].Text, s.namespace)
+		for column := range f.columns("drop") {
+			if u != nil && u.missesEdits(column.name) {
+				return invalid("line %d of %s is repeatable, but its condition would skip rows whose %s is "+
+					"edited after the first pass; test for a difference instead, as in WHERE NOT (new_column "+
+					"<=> expression)", s.line(), f.Name, column.name)
+			}
+		}
+	}
+	return nil
+}
+
+var modifiedColumn = regexp.MustCompile(`MODIFY COLUMN (` + sqltext.QuotedName + `) (.*)`)
+
+// checkRounding refuses an UPDATE whose values would be rounded to a type that the column is about
+// to lose.
+func (f *File) checkRounding() error {
+	definitions, filledAt := make(map[string]string), make(map[string]int) // by the column's path
+	for _, e := range f.Expectations() {
+		definitions[strings.TrimPrefix(e.Part, "column ")] = e.Definition
+	}
+	for i := range f.steps {
+		s := &f.steps[i]
+		if u := asUpdate(s.statements[0].Text, s.namespace); u != nil && len(u.sources) > 0 {
+			for name := range u.assigned {
+				filledAt[u.table.String()+"."+name] = s.line()
+			}
+		}
+		if s.verb() != "ALTER" {
+			continue
+		}
+		t := s.tokens().after("table")
+		table := nameOf(t.path(), s.namespace)
+		for _, m := range modifiedColumn.FindAllStringSubmatch(s.statements[0].Text, -1) {
+			name := tokenize(m[1])
+			path := table.String() + "." + name.word()
+			if filledAt[path] > 0 && schemadiff.Rounds(definitions[path], m[2]) {
+				return invalid("line %d of %s writes to %s before that gets its new type, so the values would "+
+					"be rounded to the old one; change the type in a migration of its own first, or fill a "+
+					"new column", filledAt[path], f.Name, path)
+			}
+			definitions[path] = m[2]
+		}
+	}
+	return nil
+}
+
+// checkReachesAll refuses a write that would reach only the caller's rows.
+func checkReachesAll(ctx context.Context, c *client.Client, f *File, s *step) error {
+	verb, path := tokenize(s.statements[0].Text).write()
+	if verb == "" || len(path) > 2 {
+		return nil
+	}
+	table := nameOf(path, s.namespace)
+	res, err := c.Query(ctx, "SELECT 1 FROM system.tables "+
+		"WHERE namespace = $1 AND name = $2 AND kind = 'USER'", table.namespace, table.name)
+	if err != nil || len(res.Rows) == 0 {
+		return err
+	}
+	return invalid("%s:%d: the statement reaches only the rows of whoever runs it; write %s for all "+
+		"owners' rows", f.Name, s.line(), table.forAllOwners())
+}
+
+// checkSideEffects refuses an UPDATE that would overwrite the times of the last changes without
+// saying so. It warns of the flows that a write starts for every row.
+func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *File, s *step) error {
+	verb, path := s.tokens().write()
+	if verb == "" {
+		return nil
+	}
+	table := nameOf(path, s.namespace)
+	if u := asUpdate(s.statements[0].Text, s.namespace); u != nil {
+		res, err := c.Query(ctx, "SELECT column_name FROM information_schema.mysql_columns WHERE "+
+			"table_schema = $1 AND table_name = $2 AND extra LIKE '%on update%'", table.namespace, table.name)
+		if err != nil {
+			return err
+		}
+		for _, row := range res.Rows {
+			if !u.assigned[strings.ToLower(row.Text(0))] {
+				return refuse("%s:%d: the statement would also set %s to the present time, because of its "+
+					"ON UPDATE; add %[4]s = %[4]s to keep the values, or %[4]s = NOW()", f.Name, s.line(),
+					row.Text(0), sqltext.IdentIfNeeded(row.Text(0)))
+			}
+		}
+	}
+	res, err := c.Query(ctx, "SELECT name, source, definition FROM system.flows")
+	if err != nil {
+		return err
+	}
+	for _, row := range res.Rows {
+		events, source, _ := strings.Cut(row.Text(1), " of ")
+		head := tokenize(row.Text(2))
+		if source == table.String() && strings.Contains(events, verb) && head.index("when") >= head.index("do") {
+			m.warn(f, s, "the statement starts the flow "+row.Text(0)+" for each row; if it should not, "+
+				"give the flow a WHEN in an earlier migration")
+		}
+	}
+	return nil
+}
+
+// ConflictWith returns a column that f's handwritten statements use and another file's change, or "".
+func (f *File) ConflictWith(other *File) string {
+	for _, theirs := range other.updates() {
+		for _, ours := range f.updates() {
+			for name := range theirs.assigned {
+				if ours.table == theirs.table && (ours.assigned[name] || ours.sources[name]) {
+					return ours.table.String() + "." + name
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func (f *File) updates() (list []*update) {
+	for _, s := range f.steps {
+		for _, st := range s.statements {
+			if u := asUpdate(st.Text, s.namespace); u != nil {
+				list = append(list, u)
+			}
+		}
+	}
+	return list
+}
