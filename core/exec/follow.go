@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -132,9 +133,17 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	defer r.memory.Close()
 	r.deadline.Init(ctx, time.Now().Add(x.limits.StatementTimeout))
 	defer r.deadline.Cancel()
+	before := x.Reader.Catalog.Snapshot()
 	spec, err := r.compileLive(&r.deadline, query)
 	if replica.IsElsewhere(err) {
 		return nil, err
+	}
+	if mayBeInvalidView(err) { // a migration may be about to replace it
+		for _, tables := range []*catalog.Snapshot{before, x.Reader.Catalog.Snapshot()} {
+			if lock := lockOnText(tables, query, sub.Namespace, true); lock != nil {
+				return nil, lock.Err()
+			}
+		}
 	}
 	err = statement.Moved(err, offset)
 	r.st, r.req.Remote = &dialect.Statement{Kind: dialect.Subscribe}, sub.Remote

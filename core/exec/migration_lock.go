@@ -184,9 +184,11 @@ func (r *run) lockBehind(err error) *migrationlock.Lock {
 	if fault.Is(err, fault.TransactionConflict) {
 		return r.metLock
 	}
-	// A failed query would end its transaction or its flow's run.
-	isPartOfWrite := r.st.Kind == dialect.Select && (r.session.Tx != nil || r.req.Depth > 0)
-	if !writesRows(r.st.Kind) && r.st.Kind != dialect.Call && !isPartOfWrite ||
+	// A failed query would end its transaction or its flow's run, and a view is invalid between the
+	// rename of a column and its own replacement.
+	queryWaits := r.st.Kind == dialect.Select &&
+		(r.session.Tx != nil || r.req.Depth > 0 || mayBeInvalidView(err))
+	if !writesRows(r.st.Kind) && r.st.Kind != dialect.Call && !queryWaits ||
 		replica.IsElsewhere(err) || !changedNothing(err) || r.owners.jobTable != nil {
 		return nil
 	}
@@ -200,6 +202,12 @@ func (r *run) lockBehind(err error) *migrationlock.Lock {
 		lock = r.lockOn(r.plannedOn, r.st, orDefinitions)
 	}
 	return lock
+}
+
+// mayBeInvalidView includes a missing table, as which a user sees a view without its table.
+func mayBeInvalidView(err error) bool {
+	return fault.Is(err, fault.TableNotFound) ||
+		err != nil && fault.From(err).MySQL() == fault.MySQLInvalidView
 }
 
 // waitOut handles an attempt that has met a lock. It returns nil if the statement must run again.

@@ -38,7 +38,7 @@ func labelled(l Label, list ...Figure) []Figure {
 	return list
 }
 
-func process(goroutines, heap int64, up time.Duration) []Figure {
+func process(goroutines, heap, upgradePending int64, up time.Duration) []Figure {
 	return []Figure{
 		now("goroutines", goroutines, "goroutines",
 			"Goroutines that currently exist in the process."),
@@ -46,6 +46,8 @@ func process(goroutines, heap int64, up time.Duration) []Figure {
 			"Bytes allocated on the Go heap, including garbage that has not been collected yet."),
 		now("uptime_seconds", int64(up/time.Second), "seconds",
 			"Seconds since the database was opened."),
+		now("upgrade_pending", upgradePending, "",
+			"1 until CLUSTER UPGRADE has turned on this release's features, and then 0."),
 	}
 }
 

@@ -5,13 +5,19 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
 func (s *Sources) process() []Figure {
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
-	return process(int64(runtime.NumGoroutine()), int64(mem.HeapAlloc), s.Now().Sub(s.Started))
+	var pending int64
+	if !upgrade.Release06.IsStored(s.DB) {
+		pending = 1
+	}
+	return process(int64(runtime.NumGoroutine()), int64(mem.HeapAlloc), pending,
+		s.Now().Sub(s.Started))
 }
 
 func (s *Sources) statements() []Figure {

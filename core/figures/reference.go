@@ -31,7 +31,7 @@ type Section struct {
 func Reference() []Section {
 	var none histogram.Counts
 	return []Section{
-		{Title: "Process", Figures: process(0, 0, 0)},
+		{Title: "Process", Figures: process(0, 0, 0, 0)},
 		{Title: "Memory budget", Figures: memoryBudget(memory.Stats{})},
 		{
 			Title:   "Statements",

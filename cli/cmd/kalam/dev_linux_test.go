@@ -504,4 +504,11 @@ func TestKalam_dev_tries_a_fill_system(t *testing.T) {
 	p.must(os.Remove(p.path(".kalam/renames")))
 	p.start()
 	p.wantRow("a", `"newer":"precious","size":9,"twice":18`)
+
+	p.stop(syscall.SIGINT)
+	p.save("fill.sql", "UPDATE app.*.a SET twice = 0")
+	p.want("0004_zero.sql", "migrate", "diff", "zero")
+	if out := p.start(); !strings.Contains(out, "0004_zero.sql has not run") || strings.Count(out, "has not run") > 1 {
+		t.Error(out)
+	}
 }

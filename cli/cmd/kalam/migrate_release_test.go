@@ -1,9 +1,17 @@
 package main_test
 
 import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -136,6 +144,8 @@ func TestKalam_migrate_converts_in_place_once(t *testing.T) {
 	a := newApp(t, table+");")
 	a.as("ana", "INSERT INTO app.items VALUES (1, 2)")
 	a.as("ben", "INSERT INTO app.items VALUES (2, 30)")
+	a.saveFill("-- repeatable\nUPDATE app.*.items SET price = price * 100")
+	a.refusesDiff(table+", note TEXT);", "would change its values again")
 	a.saveFill("UPDATE app.*.items SET price = price * 100")
 	a.diff("cents", table+", note TEXT);")
 	a.migrate("Still closed to users' writes: app.items") // ben's row does not fit
@@ -338,4 +348,71 @@ func TestKalam_migrate_rebase_over_a_rename_and_a_fill(t *testing.T) {
 	a.want(0, "wrote", "", "", rebase...)
 	a.migrate("")
 	a.wantRows(`SELECT CONCAT(b, cents) FROM app."ana".u, app."ana".prices`, "kept500")
+}
+
+func TestKalam_migrate_failure_leaves_old_procedures_working(t *testing.T) {
+	const procedure = "CREATE PROCEDURE remove(i INT) DO (%sDELETE FROM t WHERE id = i); GRANT EXECUTE ON PROCEDURE remove TO user;"
+	a := newApp(t, "CREATE TABLE t (id INT PRIMARY KEY, tag TEXT, n TEXT);"+fmt.Sprintf(procedure, ""))
+	a.as("ana", "INSERT INTO app.t VALUES (1, 'a', '1'), (2, 'b', 'bad')")
+	next := "CREATE TABLE t (id INT PRIMARY KEY, n INT); CREATE TABLE tags (t INT PRIMARY KEY, tag TEXT, FOREIGN KEY (t) REFERENCES t (id));" +
+		fmt.Sprintf(procedure, "DELETE FROM tags WHERE t = i; ")
+	const copyTags = "INSERT INTO app.*.tags (_owner, t, tag) SELECT _owner, id, tag FROM app.*.t"
+	a.saveFill("-- repeatable\n" + copyTags)
+	a.refusesDiff(next, "would keep the copies", "--allow-drop")
+	a.saveFill("DELETE FROM app.*.t WHERE id < (SELECT MAX(id) FROM app.*.t)")
+	a.refusesDiff(next, "cannot read the table that it changes", "--allow-drop")
+	a.saveFill(copyTags)
+	a.diff("tags", next, "--allow-drop")
+	a.migrate("The lock was released")
+	a.as("ana", "CALL app.remove(2); UPDATE app.t SET tag = 'edited'")
+	a.migrate("emptying the new table")
+	testkit.Must(t, a.server.Root(), "TRUNCATE TABLE app.tags")
+	a.migrate("", "--assume", "not-applied")
+	a.wantRows("SELECT tag FROM app.*.tags", "edited")
+}
+
+func TestKalam_migrate_adds_a_column_under_the_lock_if_a_procedure_counts_them(t *testing.T) {
+	const schema = "CREATE TABLE t (id INT PRIMARY KEY, a INT%s); CREATE PROCEDURE put(i INT) DO (INSERT INTO t VALUES (i, i%s));" +
+		"GRANT EXECUTE ON PROCEDURE put TO user;"
+	a := newApp(t, fmt.Sprintf(schema, "", ""))
+	a.as("ana", "INSERT INTO app.t VALUES (1, 0), (2, 0)")
+	a.saveFill("UPDATE app.*.t SET b = id")
+	a.diff("b", fmt.Sprintf(schema, " UNIQUE, b INT NOT NULL", ", 0"))
+	a.migrate("DUPLICATE_KEY")
+	a.as("ana", "CALL app.put(3); DELETE FROM app.t WHERE id = 2")
+	a.migrate("")
+	a.as("ana", "CALL app.put(4)")
+	a.wantRows("SELECT b FROM app.*.t ORDER BY id", "1", "3", "0")
+}
+
+func TestKalam_migrate_does_not_repeat_a_fill_after_a_restore(t *testing.T) {
+	a := newApp(t, "CREATE TABLE t (id INT PRIMARY KEY, cents INT);")
+	a.as("ana", "INSERT INTO app.t VALUES (1, 5)")
+	a.saveFill("UPDATE app.*.t SET cents = cents * 100")
+	a.diff("cents", "CREATE TABLE t (id INT PRIMARY KEY, cents INT);")
+	// The backup is taken while the run waits for the job.
+	storage := "CREATE STORAGE b TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
+	testkit.Must(t, a.server.Root(), storage)
+	target, err := url.Parse(a.server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var once sync.Once
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // the server reports an incomplete one
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+		if bytes.Contains(body, []byte("WAIT FOR JOB")) {
+			once.Do(func() { a.want(0, "", "", "", "backup", "b") })
+		}
+	}))
+	defer proxy.Close()
+	a.migrate("", "--url", proxy.URL)
+
+	a.server = testkit.Start(t)
+	testkit.Must(t, a.server.Root(), storage)
+	a.want(0, "", "", "", "restore", "b", "--url", a.server.URL)
+	a.migrate("a backup was restored", "--url", a.server.URL)
+	a.migrate("", "--url", a.server.URL, "--assume", "applied")
+	a.wantRows("SELECT cents FROM app.*.t", "500")
 }

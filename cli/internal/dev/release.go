@@ -21,7 +21,8 @@ type release struct {
 	answered []schemadiff.Rename // confirmed for this save
 
 	fill, fillName string   // the statements that have not run on this database, and their file
-	filled         []string // the fingerprints of all statements in fill.sql
+	filled         []string // the fingerprints of all statements in fill.sql, and of the migrations
+	skipped        []string // the new migrations whose fills don't run on this database
 }
 
 // readRelease reads the renames and the fill for a change. A migration supplies them if the
@@ -35,12 +36,12 @@ func (s *session) readRelease(from, to *schemadiff.Schema) (next *release, err e
 	if err != nil {
 		return nil, err
 	}
-	done, err := os.ReadFile(s.db.dir.path("data", filledName))
+	noted, err := os.ReadFile(s.db.dir.path("data", filledName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	next.fill, next.filled, err = migrate.NewStatements(migrate.FillFile, text,
-		strings.Fields(string(done)))
+	done := strings.Fields(string(noted))
+	next.fill, next.filled, err = migrate.NewStatements(migrate.FillFile, text, done)
 	if err != nil {
 		return nil, err
 	}
@@ -48,13 +49,18 @@ func (s *session) readRelease(from, to *schemadiff.Schema) (next *release, err e
 	files, _ := migrate.LoadUnchecked(filepath.Join(s.Project, "migrations"))
 	var renames []schemadiff.Rename
 	for _, f := range files {
-		expected := f.Expectations()
-		if renames = append(renames, f.Renames()...); expected == nil || from.Unmet(expected) != nil ||
-			to.Unmet(expected) == nil {
+		renames = append(renames, f.Renames()...)
+		fill, _, _ := f.Handwritten() // likewise
+		name := "file:" + strings.Join(strings.Fields(f.Name), "_")
+		if next.filled = append(next.filled, name); fill == "" || !f.IsGenerated() {
 			continue
 		}
-		if fill, _, err := f.Handwritten(); err == nil && fill != "" && next.fill == "" {
+		untried, _, _ := migrate.NewStatements(f.Name, fill, done)
+		switch expected := f.Expectations(); {
+		case expected != nil && from.Unmet(expected) == nil && to.Unmet(expected) != nil && next.fill == "":
 			next.fill, next.fillName = fill, "the fill of "+f.Name
+		case untried != "" && len(done) > 0 && !slices.Contains(done, name):
+			next.skipped = append(next.skipped, f.Name)
 		}
 	}
 	for _, r := range slices.Concat(renames, next.record.Remembered, next.record.Pending) {

@@ -57,6 +57,10 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 		return "", err
 	}
 	s.applied = wanted
+	for _, name := range next.skipped {
+		s.printf("warning: the fill of %s has not run on your rows; if they need it, run its "+
+			"statements in the shell, or start again with --reset", shell.Printable(name))
+	}
 	for _, warning := range plan.Warnings {
 		if !slices.Contains(s.warned, warning) {
 			s.printf("warning: %s", shell.Printable(warning))

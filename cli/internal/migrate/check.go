@@ -47,7 +47,7 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 		return nil
 	}
 	for f, s := range eachStep(files, pending, false) {
-		if err := m.checkSyntax(ctx, f, s); err != nil {
+		if err := cmp.Or(m.checkSyntax(ctx, f, s), m.checkUpgraded(ctx, f, s)); err != nil {
 			return err
 		}
 	}
@@ -88,6 +88,26 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 	m.noteUnchecked("names, and the syntax inside procedures, flows and column expressions, were "+
 		"not checked", err)
 	return nil
+}
+
+// checkUpgraded refuses a parameter's default as long as the database would. The rehearsal can't
+// find that, because a temporary server has all features.
+func (m *Migrator) checkUpgraded(ctx context.Context, f *File, s *step) error {
+	t := s.tokens()
+	head := t[:t.index("do")]
+	if kind := t.definedKind(); kind != "procedure" && kind != "flow" ||
+		!slices.ContainsFunc(head.inParentheses().split(","), func(parameter tokens) bool {
+			return parameter.index("default") < len(parameter)
+		}) {
+		return nil
+	}
+	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.stats WHERE name = 'upgrade_pending' AND value > 0")
+	if err != nil || len(res.Rows) == 0 {
+		return err
+	}
+	return refuse("nothing was applied, because line %d of %s gives a parameter a default, and the "+
+		"database can still be rolled back to a release without those; run CLUSTER UPGRADE first",
+		s.line(), f.Name)
 }
 
 func (m *Migrator) noteUnchecked(what string, why error) {

@@ -93,6 +93,7 @@ func (f *File) columns(action string) map[columnName]tokens {
 type update struct {
 	table    tableName
 	assigned columnSet
+	kept     columnSet // assigned to themselves, and in none of the other sets
 	sources  columnSet // the names in the assigned values, without those of functions
 	tested   columnSet // the names in the rest, except for those before IS NULL
 	// skipsFilled is set if the statement leaves out rows in which an assigned column has a value.
@@ -109,6 +110,14 @@ func asUpdate(sql, namespace string) *update {
 		return nil
 	}
 	u := &update{table: nameOf(path, namespace), sources: columnSet{}, tested: columnSet{}}
+	u.kept, t = columnSet{}, slices.Clone(t)
+	list := t.after("set")
+	for _, a := range list[:list.index("where", "limit")].split(",") {
+		if len(a) == 3 && a.isName(2) && a[0].Value == a[2].Value {
+			u.kept[a[0].Value] = true
+			clear(a)
+		}
+	}
 	u.assigned, t = cutAssigned(t, "set")
 	from, to := t.index("set"), t.index("where", "limit")
 	u.condition, u.joins = t[to:], t[:from].index("join", ",") < from
@@ -147,7 +156,7 @@ func (f *File) keepsOldApp(s *step) bool {
 	return s.repeatable || !slices.ContainsFunc(s.statements, func(st shell.Statement) bool {
 		u := asUpdate(st.Text, s.namespace)
 		if u == nil {
-			return keyword(st.Text) == "CALL"
+			return keyword(st.Text) == "CALL" || f.insertsChildren(st.Text, s.namespace)
 		}
 		old := columnSet{}
 		for name := range u.assigned {
@@ -156,6 +165,18 @@ func (f *File) keepsOldApp(s *step) bool {
 			}
 		}
 		return u.reads(old)
+	})
+}
+
+// insertsChildren reports whether a statement fills a table that the file has created with a
+// foreign key. The old app could then not delete the parents.
+func (f *File) insertsChildren(sql, namespace string) bool {
+	verb, path := tokenize(sql).unwrap().write()
+	return verb != "" && slices.ContainsFunc(f.steps, func(s step) bool {
+		t := s.tokens()
+		name := t.after("table")
+		return s.verb() == "CREATE" && nameOf(name.path(), s.namespace) == nameOf(path, namespace) &&
+			t.names()["references"]
 	})
 }
 
@@ -188,15 +209,17 @@ func (f *File) canRunAgain(s *step) bool {
 }
 
 // missesEdits reports whether a second run would leave some rows as the first one has filled them,
-// although a column that they are filled from was edited in between.
-func (u *update) missesEdits(source string) bool {
-	names := u.condition.names()
+// although the columns that they are filled from were edited in between. That is so unless its
+// condition names both kinds of columns, or neither.
+func (u *update) missesEdits() bool {
+	names, testsResult, testsSource := u.condition.names(), false, false
 	for name := range u.assigned {
-		if names[name] {
-			return u.skipsFilled && u.sources[source]
-		}
+		testsResult = testsResult || names[name]
 	}
-	return names[source]
+	for name := range u.sources {
+		testsSource = testsSource || names[name]
+	}
+	return len(u.sources) > 0 && (u.skipsFilled || testsResult != testsSource)
 }
 
 // ReadFill returns the text of a FillFile, or "" if that is missing or has no statements.

@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -19,8 +20,8 @@ func CheckScript(text string) error {
 	return f.invalid
 }
 
-// checkRepeatable refuses a repeatable UPDATE whose second pass would miss the app's edits of a
-// column that is then dropped.
+// checkRepeatable refuses a repeatable statement whose second pass would miss what the app has
+// changed since the first.
 func (f *File) checkRepeatable() error {
 	for i := range f.steps {
 		s := &f.steps[i]
@@ -28,15 +29,43 @@ func (f *File) checkRepeatable() error {
 			continue
 		}
 		u := asUpdate(s.statements[0].Text, s.namespace)
-		for column := range f.columns("drop") {
-			if u != nil && u.missesEdits(column.name) {
-				return invalid("line %d of %s is repeatable, but its condition would skip rows whose %s is "+
-					"edited after the first pass; test for a difference instead, as in WHERE NOT (new_column "+
-					"<=> expression)", s.line(), f.Name, column.name)
-			}
+		if u != nil && len(u.condition) == 0 && accumulates(s.tokens().after("set")) {
+			return invalid("line %d of %s is repeatable, but would change its values again each time; "+
+				"remove the mark", s.line(), f.Name)
+		}
+		if u != nil && u.missesEdits() {
+			return invalid("line %d of %s is repeatable, but its condition would skip rows that are "+
+				"edited after the first pass; test for a difference instead, as in WHERE NOT (new_column "+
+				"<=> expression)", s.line(), f.Name)
+		}
+		if s.copiesRows() && !f.correctsCopies(s) {
+			return invalid("line %d of %s is repeatable, but would keep the copies of rows that are "+
+				"edited or deleted after the first pass; remove the mark, or add a DELETE of the copies "+
+				"above it", s.line(), f.Name)
 		}
 	}
 	return nil
+}
+
+// accumulates reports whether a list of assignments has one such as a = a * 100.
+func accumulates(list tokens) bool {
+	return slices.ContainsFunc(list.split(","), func(a tokens) bool {
+		return len(a) > 4 && a[0].Value == a[2].Value && a.is(3, "+", "-", "*", "/")
+	})
+}
+
+func (s *step) copiesRows() bool {
+	verb, _ := s.tokens().write()
+	return (verb == "insert" || verb == "replace") && len(s.tables()) > 1
+}
+
+// correctsCopies reports whether a step of the file deletes from the table that s inserts into.
+func (f *File) correctsCopies(s *step) bool {
+	_, target := s.tokens().write()
+	return slices.ContainsFunc(f.steps, func(other step) bool {
+		verb, path := other.tokens().write()
+		return verb == "delete" && nameOf(path, other.namespace) == nameOf(target, s.namespace)
+	})
 }
 
 var modifiedColumn = regexp.MustCompile(`MODIFY COLUMN (` + sqltext.QuotedName + `) (.*)`)
@@ -105,7 +134,7 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 			return err
 		}
 		for _, row := range res.Rows {
-			if !u.assigned[strings.ToLower(row.Text(0))] {
+			if name := strings.ToLower(row.Text(0)); !u.assigned[name] && !u.kept[name] {
 				return refuse("%s:%d: the statement would also set %s to the present time, because of its "+
 					"ON UPDATE; add %[4]s = %[4]s to keep the values, or %[4]s = NOW()", f.Name, s.line(),
 					row.Text(0), sqltext.IdentIfNeeded(row.Text(0)))

@@ -139,7 +139,8 @@ func (f *File) prepareLock(start int) {
 		// A later statement may depend on one that has no first pass.
 		leading = leading && (s.isNeutral() || s.repeatable && !s.isTransaction() && s.writes())
 		if leading && !s.isNeutral() {
-			passes = append(passes, s.derive(fmt.Sprint("pass ", i), s.statements[0].Text))
+			pass := s.derive(fmt.Sprint("pass ", i), s.statements[0].Text)
+			pass.repeatable, passes = true, append(passes, pass)
 		}
 	}
 	var unlock []string

@@ -103,7 +103,7 @@ func (s *step) wouldFail(err error) bool {
 	case fault.InvalidSQL, fault.TableNotFound, fault.ColumnNotFound, fault.NamespaceNotFound:
 		return true
 	case fault.Unsupported:
-		return s.isTransaction() || s.fitsInTransaction() || !s.usesData()
+		return s.writes() && s.verb() != "CALL" || s.fitsInTransaction() || !s.usesData()
 	case fault.UserNotFound, fault.GroupNotFound, fault.ForeignKeyViolation:
 		return false
 	}
@@ -117,8 +117,8 @@ func (m *Migrator) stopsRun(f *File, s *step, err error) bool {
 		return f.format == lockingFormat && !m.AllowDrift && s.wouldFail(err) &&
 			!fault.Is(err, fault.AlreadyExists) && !isAboutRows(fault.CodeOf(err))
 	}
-	return slices.Contains([]fault.Code{fault.TableNotFound, fault.ColumnNotFound,
-		fault.NamespaceNotFound}, fault.CodeOf(err))
+	return f.format == lockingFormat && s.wouldFail(err) || slices.Contains([]fault.Code{
+		fault.TableNotFound, fault.ColumnNotFound, fault.NamespaceNotFound}, fault.CodeOf(err))
 }
 
 // rehearse runs the pending steps on a copy of the schema. A real run leaves out those that neither

@@ -231,6 +231,9 @@ func (m *Migrator) send(ctx context.Context, f *File, r record, resent bool) (re
 		m.show(f, s, rs)
 		if s.mayStartJob() {
 			failure.Err, failure.MayBeApplied = m.awaitJobs(ctx, rs), true
+			if failure.Err == nil && s.writes() {
+				m.printf("%s:%d: the job has completed", f.Name, s.line())
+			}
 			failure.partly = !errors.Is(failure.Err, errNoRowChanged)
 		}
 	}
@@ -375,9 +378,18 @@ func (m *Migrator) recordFailure(
 
 // checkResendable returns an error unless sending r's step again is safe.
 func (m *Migrator) checkResendable(ctx context.Context, f *File, r record) error {
+	// A backup has neither request ids nor jobs, but may have a part of the statement's work.
+	restores, err := m.Client.Query(ctx, "SELECT 1 FROM system.jobs j, "+historyTable+" h WHERE j.kind = "+
+		"'restore' AND j.finished_at >= h.updated_at AND h.request_id = $1 LIMIT 1", r.RequestID)
+	if err != nil {
+		return err
+	}
 	var why string
-	switch {
-	case r.sentStep(f) == nil:
+	switch s := r.sentStep(f); {
+	case s != nil && len(restores.Rows) > 0 && s.writes() && !f.canRunAgain(s):
+		why = "a backup was restored since, which may have the changes of some rows only. Restore an " +
+			"earlier or later one, or"
+	case s == nil:
 		why = "the statement has been edited since. Restore it and run kalam migrate again, or"
 	case r.AgeHours >= requestIDHours:
 		why = "the server remembers that for only a day. Please"

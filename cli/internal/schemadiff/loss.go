@@ -83,6 +83,8 @@ func (t columnType) holds(other columnType) bool {
 	switch {
 	case other.isInteger() && t.family == "DECIMAL":
 		return t.size >= other.digits()
+	case other.family == "DATE" && t.family == "DATETIME":
+		return true
 	case other.isInteger() && t.family == "FLOAT":
 		return t.size == 8 && other.digits() <= doubleDigits
 	}

@@ -135,7 +135,7 @@ func testRandomEdits(t *testing.T, stream uint64, rounds int) {
 					if table := strings.Fields(sql)[2]; slices.Contains(locked, strings.TrimPrefix(table, "app.")) {
 						continue // the write would wait
 					}
-					if _, err := live.Do(ctx, client.Request{SQL: sql, As: "ana"}); err == nil {
+					if attemptSQL(t, live, live, client.Request{SQL: sql, As: "ana"}) == nil {
 						fail("%s is allowed after %s", sql, step.SQL)
 					}
 				}

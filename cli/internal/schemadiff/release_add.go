@@ -2,6 +2,7 @@ package schemadiff
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +17,8 @@ func (r *release) add() {
 			next = next.with(o)
 		}
 	}
-	for _, t := range r.existingTables() {
+	unlocked := slices.DeleteFunc(r.existingTables(), r.countsColumns)
+	for _, t := range unlocked {
 		next = r.addColumns(next, t, false)
 	}
 	for _, t := range r.paired.changes {
@@ -35,9 +37,28 @@ func (r *release) add() {
 		next.normalizeFiles()
 	}
 	r.advance(next)
-	for _, t := range r.existingTables() {
+	for _, t := range unlocked {
 		r.advance(r.addColumns(r.now, t, true))
 	}
+}
+
+var (
+	positionalInsert = regexp.MustCompile(
+		`(?i)\b(?:INSERT|REPLACE|IGNORE|INTO)\s+(\S+)\s+(?:VALUES?|SELECT|WITH)\b`)
+	selectsAll = regexp.MustCompile(`(?is)\b(?:INSERT|REPLACE|UNION)\b[^;]*(?:SELECT|[.,])\s*\*[^.]`)
+)
+
+// countsColumns reports whether a procedure or flow that is replaced may depend on the number of a
+// table's columns. Those are then added under the lock.
+func (r *release) countsColumns(t *tableChange) bool {
+	return slices.ContainsFunc(r.from.objects, func(o *object) bool {
+		if o.id.kind != kindProcedure && o.id.kind != kindFlow || !r.changes(o.id) {
+			return false
+		}
+		return selectsAll.MatchString(o.text) && mentions(o.text, t.oldID.name) || slices.ContainsFunc(
+			positionalInsert.FindAllStringSubmatch(o.text, -1),
+			func(m []string) bool { return mentions(m[1], t.oldID.name) })
+	})
 }
 
 // existingTables returns the tables whose rows are kept.
@@ -166,7 +187,9 @@ func (r *release) changes(id objectID) bool {
 func (r *release) earlyTable(s *Schema, target *table) *table {
 	early := target.clone()
 	maps.DeleteFunc(early.foreignKeys, func(_ string, k foreignKey) bool {
-		return k.parent != target.id && !r.hasFinalKeys(s, k.parent, k.parentColumns)
+		// With rows from a fill, the key could refuse the old app's deletes, so it needs an undo.
+		filled := mentions(r.fill, target.id.name)
+		return filled || k.parent != target.id && !r.hasFinalKeys(s, k.parent, k.parentColumns)
 	})
 	maps.DeleteFunc(early.policies, func(_, text string) bool {
 		_, condition, _ := sqltext.CutParentheses(text)

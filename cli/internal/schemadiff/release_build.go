@@ -33,8 +33,8 @@ func withoutUndo(steps []Step) []Step {
 	return steps
 }
 
-// build appends the second phase of a release. It returns the steps that widen a column which the
-// new rules restrict, and therefore need the lock.
+// build appends the second phase of a release. It returns the steps of the first two that need the
+// lock: those that widen a column which the new rules restrict, and see countsColumns.
 func (r *release) build() (locked []Step) {
 	var unlocked []Step
 	for _, t := range r.existingTables() {
@@ -55,6 +55,11 @@ func (r *release) build() (locked []Step) {
 	}
 	r.Steps = append(r.Steps, withoutUndo(unlocked)...)
 	for _, t := range r.existingTables() {
+		if r.countsColumns(t) {
+			locked = append(locked, withoutUndo(r.change(t, func(now *table) {
+				*now = *t.current(r.addColumns(r.now, t, true))
+			}))...)
+		}
 		locked = append(locked, withoutUndo(r.widen(t, func(string) bool { return true }))...)
 	}
 	return locked
@@ -185,7 +190,7 @@ func (r *release) widen(t *tableChange, selected func(column string) bool) []Ste
 	})
 }
 
-const maxPrecision = 38 // of a DECIMAL
+const maxPrecision = 65 // of a DECIMAL
 
 func (t *tableChange) newName(column string) string {
 	for _, r := range t.renames {

@@ -1,13 +1,15 @@
 package schemadiff_test
 
 import (
-	"fmt"
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
@@ -206,22 +208,42 @@ func TestCompare_repairs_a_broken_view(t *testing.T) {
 	}
 }
 
-// impatientServer starts a server on which a write waits only briefly for a lock.
-func impatientServer(t *testing.T) *client.Client {
-	return server(t, "KALAMDB_LIMITS_STATEMENT_TIMEOUT=2s")
+// errHeld is the outcome of a write that waits for the lock of a migration.
+var errHeld = errors.New("the write is held")
+
+// attempt cancels a write that takes long while tables are locked.
+func attempt(t *testing.T, root *client.Client, write func(context.Context) error) error {
+	if len(must(schemadiff.ReadLocks(t.Context(), root))(t)) == 0 {
+		return write(t.Context())
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if err := write(ctx); err == nil || ctx.Err() == nil {
+		return err
+	}
+	return errHeld
+}
+
+func attemptSQL(t *testing.T, root, c *client.Client, req client.Request) error {
+	return attempt(t, root, func(ctx context.Context) error {
+		_, err := c.Do(ctx, req)
+		return err
+	})
 }
 
 func TestCompare_new_namespace_accepts_no_upload_before_its_rules(t *testing.T) {
-	c := impatientServer(t)
+	c := server(t)
 	target := load(t, server(t), header+"CREATE POLICY small ON user_files FOR INSERT CHECK (NEW.size < 3)")
 	query(t, c, "CREATE USER 'ana'")
 	upload := func(content string) error {
 		files := c.Files(client.FilesOptions{Namespace: "app", As: "ana"})
-		_, err := files.Put(t.Context(), content, strings.NewReader(content), client.PutOptions{})
-		return err
+		return attempt(t, c, func(ctx context.Context) error {
+			_, err := files.Put(ctx, content, strings.NewReader(content), client.PutOptions{})
+			return err
+		})
 	}
 	for i, step := range must(schemadiff.Compare(new(schemadiff.Schema), target, nil))(t).Steps {
-		if err := upload("large"); i > 0 && !fault.Is(err, fault.PermissionDenied) && !strings.Contains(fmt.Sprint(err), "kalam_locked") {
+		if err := upload("large"); i > 0 && !fault.Is(err, fault.PermissionDenied) && !errors.Is(err, errHeld) {
 			t.Errorf("an upload before %s: %v", step.SQL, err)
 		}
 		query(t, c, step.SQL)
@@ -274,7 +296,7 @@ func TestApply_reports_the_line_of_an_index(t *testing.T) {
 }
 
 func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
-	c, scratch := impatientServer(t), server(t)
+	c, scratch := server(t), server(t)
 	from, to := variants(strict + `CREATE SHARED TABLE p (a [INT|TEXT] PRIMARY KEY) WITH (ACCESS = 'restricted');
   CREATE SHARED TABLE k (a [INT|TEXT], FOREIGN KEY (a) REFERENCES p (a));
   CREATE PROCEDURE clear() DO (STEP d DELETE FROM app.p)`)
@@ -282,7 +304,7 @@ func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
 	old := load(t, c, from)
 	query(t, c, "INSERT INTO app.p VALUES (1); INSERT INTO app.k (a) VALUES (1)")
 	query(t, c, "CREATE USER 'backend' WITH PASSWORD 'a long password' ROLE service")
-	service := must(client.New(client.Options{URL: c.URL(), User: "backend", Password: "a long password", MaxAttempts: 1}))(t)
+	service := must(client.New(client.Options{URL: c.URL(), User: "backend", Password: "a long password"}))(t)
 	defer service.Close()
 	query(t, service, "INSERT INTO app.p VALUES (2)")
 	locked := 0
@@ -290,13 +312,13 @@ func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
 	for steps := must(schemadiff.Compare(old, target, nil))(t).Steps; len(steps) > 0; {
 		steps = slices.DeleteFunc(steps, func(s schemadiff.Step) bool { return s.IsFill })
 		query(t, c, steps[0].SQL)
-		_, err := c.Exec(t.Context(), "CALL app.clear()")
+		err := attemptSQL(t, c, c, client.Request{SQL: "CALL app.clear()"})
 		if err == nil {
 			t.Fatalf("the parent was deleted after %s", steps[0].SQL)
-		} else if strings.Contains(err.Error(), "kalam_locked") {
+		} else if errors.Is(err, errHeld) {
 			locked++
 		}
-		if _, err := service.Exec(t.Context(), "DELETE FROM app.p"); err == nil {
+		if attemptSQL(t, c, service, client.Request{SQL: "DELETE FROM app.p"}) == nil {
 			t.Fatalf("a service deleted the parent after %s", steps[0].SQL)
 		}
 		query(t, c, "UPDATE app.k SET a = a")
@@ -305,5 +327,30 @@ func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
 	query(t, c, "DELETE FROM app.k; CALL app.clear()")
 	if locked < 3 {
 		t.Errorf("the table was locked after %d steps", locked)
+	}
+}
+
+// Released files contain these lines, so they must not change.
+func TestScript_expectations_are_stable(t *testing.T) {
+	c := server(t)
+	from, to := variants(strict + `[CREATE TABLE gone (id INT PRIMARY KEY, a TEXT DEFAULT 'x', INDEX (a)); REVOKE DELETE ON gone FROM user;|]
+  CREATE TABLE t (id INT PRIMARY KEY, a DECIMAL([10, 2|12, 4]), up INT[, FOREIGN KEY (up) REFERENCES t (id)|]) WITH (HISTORY = '[1d|2d]');
+  CREATE POLICY p ON t CHECK (a > [0|1]); CREATE VIEW v AS SELECT [a|id] FROM t; CREATE PROCEDURE f(n INT) DO (SELECT [1|2]);
+  CREATE FLOW w ON INSERT OF t DO (SELECT [1|2]); CREATE TOPIC n; ALTER TOPIC n ADD SOURCE t ON INSERT[|, DELETE]`)
+	target := load(t, c, to)
+	script := must(schemadiff.Compare(load(t, c, from), target, nil))(t).Script()
+	const want = `-- Generated from schema.sql by kalam migrate diff, in format 2.
+-- EXPECTS column app.t.a: DECIMAL(10, 2)
+-- EXPECTS flow app.w: #c75c7dc295ff
+-- EXPECTS foreign key app.t.t_ibfk_1: #0e605bf57e0e
+-- EXPECTS index app.t.up: (` + "`up`" + `)
+-- EXPECTS option of table app.t.history: '1d'
+-- EXPECTS policy app.t.p: #c197aeff5e0a
+-- EXPECTS procedure app.f: #405d237d3e59
+-- EXPECTS table app.gone: #adda662912ac
+-- EXPECTS topic n: #0770172beb1e
+-- EXPECTS view app.v: #838ca0900699`
+	if got, _, _ := strings.Cut(script, "\n\n"); got != want {
+		t.Errorf("got\n%s", got)
 	}
 }

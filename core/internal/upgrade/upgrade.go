@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // The previous release, which is the oldest one that may share data with this one.
@@ -44,6 +45,12 @@ func (r Release) Active(ctx context.Context, t *system.Tables) (bool, error) {
 	}
 	barrier, err := apply.StoredBarrier(t.DB)
 	return Release(barrier) >= r, err
+}
+
+// IsStored is Active for reports. It does not wait, and is false if the store can't be read.
+func (r Release) IsStored(db *store.DB) bool {
+	barrier, err := apply.StoredBarrier(db)
+	return err == nil && Release(barrier) >= r
 }
 
 // Require returns an UNSUPPORTED error that names the feature, unless the release is Active.

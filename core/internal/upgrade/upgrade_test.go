@@ -88,7 +88,10 @@ func TestRelease_parameterDefaults(t *testing.T) {
 			t.Errorf("before the upgrade: %s", got)
 		}
 	}
+	const pending = "SELECT value FROM system.stats WHERE name = 'upgrade_pending'"
+	f.Want(root, "1", pending)
 	f.Run(root, "CLUSTER UPGRADE")
+	f.Want(root, "0", pending)
 	runJob(restore)
 	f.Want(root, "7", "CALL back.p()")
 }

@@ -244,6 +244,34 @@ var cases = map[string]func(*app){
 		a.lock("")
 		count("SELECT 1 FROM app.ana.people", 3)
 	},
+	"queries of a view wait until it is replaced": func(a *app) {
+		a.run("CREATE VIEW names AS SELECT id, name FROM people")
+		s := testkit.Dial(a, a.ana)
+		await := func(text string) {
+			for {
+				m, err := s.Read(a.Context())
+				if err != nil || m.Type == "error" {
+					a.Fatal(m, err)
+				}
+				if strings.Contains(string(m.Raw), text) {
+					return
+				}
+			}
+		}
+		if err := s.Send(map[string]any{"type": "subscribe",
+			"subscription": map[string]any{"id": "s", "sql": "SELECT * FROM app.names"}}); err != nil {
+			a.Fatal(err)
+		}
+		await("initial_data_batch")
+		a.lock("people,staff")
+		a.run("RENAME TABLE people TO staff")
+		query := a.heldSQL(a.ana, "SELECT * FROM names")
+		a.run("CREATE OR REPLACE VIEW names AS SELECT id, name FROM staff")
+		a.lock("")
+		a.succeed(query)
+		testkit.Must(a, a.ana, "UPDATE staff SET name = 'afterwards'")
+		await("afterwards")
+	},
 	"locks use no versions, and live queries continue": func(a *app) {
 		s := testkit.Dial(a, a.ana)
 		read := func(kind string) *blackbox.Message {
@@ -315,7 +343,7 @@ func TestLock_doctor(t *testing.T) {
 		"ALTER TABLE notes ADD CONSTRAINT kalam_closed CHECK (FALSE AND id IS NULL)")
 	// The doctor's minute passes at once.
 	later := func(ctx context.Context, query string) ([][]string, error) {
-		res, err := a.root.SQL(ctx, strings.Replace(query, "NOW()", "NOW() + INTERVAL 1 MINUTE", 1))
+		res, err := a.root.SQL(ctx, strings.Replace(query, "NOW()", "NOW() + INTERVAL 61 SECOND", 1))
 		if err != nil {
 			return nil, err
 		}
