@@ -197,7 +197,7 @@ go-long: test-programs ## run the other tests whose names end in _system
 
 # Each of PACKAGES_PKGS has its own target. Results are not cached, since go test can't see that an
 # outside program has changed.
-go-packages: test-programs ## run the Go tests that need outside programs
+go-packages: test-programs sdk-build ## run the Go tests that need outside programs
 	@$(call gotest,packages) -count=1 -p 1 $(call select,$(call testdirs,_packages,$(PACKAGES_PKGS)),_packages$$)
 
 test-repeat: ## run make test COUNT= times (default 20) beside two busy loops
