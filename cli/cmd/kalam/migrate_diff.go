@@ -77,7 +77,8 @@ func (d *migrationDiff) addFlags(cmd *cobra.Command) {
 }
 
 // onTemporary reads the project's schema and renames, and calls do with a temporary server.
-func (d *migrationDiff) onTemporary(ctx context.Context, do func(context.Context) error) (err error) {
+func (d *migrationDiff) onTemporary(ctx context.Context, do func(context.Context) error,
+) (err error) {
 	if term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd())) {
 		d.terminal = bufio.NewScanner(os.Stdin)
 	}
@@ -111,9 +112,10 @@ func (d *migrationDiff) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	name := fmt.Sprintf("%04d_%s.sql", nextNumber(files), d.name)
 	if len(plan.Changes()) == 0 {
 		fmt.Println("the migrations already match schema.sql; nothing was written")
-	} else if err := d.write(fmt.Sprintf("%04d_%s.sql", nextNumber(files), d.name), plan, ""); err != nil {
+	} else if err := d.write(name, plan, ""); err != nil {
 		return err
 	}
 	if d.fill != "" {
@@ -166,7 +168,8 @@ func (d *migrationDiff) plan(ctx context.Context, files []*migrate.File,
 			confirmed, unwritten = r.ApplyTo(confirmed, from), r.ApplyTo(unwritten, from)
 		}
 	}
-	plan, err := d.compare(from, slices.Concat(schemadiff.Harmless(unwritten, from, d.target), confirmed))
+	harmless := schemadiff.Harmless(unwritten, from, d.target)
+	plan, err := d.compare(from, slices.Concat(harmless, confirmed))
 	if err != nil {
 		return nil, err
 	}

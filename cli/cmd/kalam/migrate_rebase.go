@@ -31,7 +31,8 @@ func migrateRebaseCommand(started *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebase [FILE...]",
 		Short: "after a merge, write the unreleased migrations again",
-		Long: "Moves the named migrations after all others, and generates those again that conflict with\n" +
+		Long: "Moves the named migrations after all others, and generates those again that " +
+			"conflict with\n" +
 			"them, from the merged schema.sql. Handwritten statements and renames are kept. Without\n" +
 			"names, it takes the files that the database at --url has not applied, and changes nothing\n" +
 			"there.",
@@ -60,7 +61,8 @@ func (r *migrationRebase) selectFiles(ctx context.Context, args []string) error 
 		return err
 	}
 	for _, name := range args {
-		if !slices.ContainsFunc(files, func(f *migrate.File) bool { return f.Name == filepath.Base(name) }) {
+		isNamed := func(f *migrate.File) bool { return f.Name == filepath.Base(name) }
+		if !slices.ContainsFunc(files, isNamed) {
 			return fault.New(fault.InvalidParameter, "%s is not a migration in %s", name,
 				filepath.Join(r.project, migrationsDir))
 		}
@@ -148,8 +150,8 @@ func (r *migrationRebase) checkFills() error {
 func (r *migrationRebase) collect(files []*migrate.File) (
 	renames []schemadiff.Rename, later string, _ error,
 ) {
-	const advice = "Rebase one file at a time: move the later ones out of the folder, and leave their " +
-		"changes out of schema.sql meanwhile"
+	const advice = "Rebase one file at a time: move the later ones out of the folder, and leave " +
+		"their changes out of schema.sql meanwhile"
 	var changed, added []string // by the files so far
 	for _, f := range files {
 		fill, rest, err := f.Handwritten()

@@ -57,7 +57,8 @@ func (s *session) readRelease(from, to *schemadiff.Schema) (next *release, err e
 		}
 		untried, _, _ := migrate.NewStatements(f.Name, fill, done)
 		switch expected := f.Expectations(); {
-		case expected != nil && from.Unmet(expected) == nil && to.Unmet(expected) != nil && next.fill == "":
+		case expected != nil && from.Unmet(expected) == nil && to.Unmet(expected) != nil &&
+			next.fill == "":
 			next.fill, next.fillName = fill, "the fill of "+f.Name
 		case untried != "" && len(done) > 0 && !slices.Contains(done, name):
 			next.skipped = append(next.skipped, f.Name)

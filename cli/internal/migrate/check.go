@@ -101,7 +101,8 @@ func (m *Migrator) checkUpgraded(ctx context.Context, f *File, s *step) error {
 		}) {
 		return nil
 	}
-	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.stats WHERE name = 'upgrade_pending' AND value > 0")
+	res, err := m.Client.Query(ctx,
+		"SELECT 1 FROM system.stats WHERE name = 'upgrade_pending' AND value > 0")
 	if err != nil || len(res.Rows) == 0 {
 		return err
 	}

@@ -258,7 +258,8 @@ func RunFill(ctx context.Context, c *client.Client, name, text string, temporary
 	reporter := &Migrator{Options: Options{Warnings: warnings}}
 	for i := range f.steps {
 		s := &f.steps[i]
-		if err := cmp.Or(checkReachesAll(ctx, c, f, s), reporter.checkSideEffects(ctx, c, f, s)); err != nil {
+		err := cmp.Or(checkReachesAll(ctx, c, f, s), reporter.checkSideEffects(ctx, c, f, s))
+		if err != nil {
 			return err
 		}
 		if failure := m.try(ctx, f, s); failure != nil && (!temporary || s.wouldFail(failure)) {

@@ -129,7 +129,8 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 	table := nameOf(path, s.namespace)
 	if u := asUpdate(s.statements[0].Text, s.namespace); u != nil {
 		res, err := c.Query(ctx, "SELECT column_name FROM information_schema.mysql_columns WHERE "+
-			"table_schema = $1 AND table_name = $2 AND extra LIKE '%on update%'", table.namespace, table.name)
+			"table_schema = $1 AND table_name = $2 AND extra LIKE '%on update%'",
+			table.namespace, table.name)
 		if err != nil {
 			return err
 		}
@@ -148,7 +149,8 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 	for _, row := range res.Rows {
 		events, source, _ := strings.Cut(row.Text(1), " of ")
 		head := tokenize(row.Text(2))
-		if source == table.String() && strings.Contains(events, verb) && head.index("when") >= head.index("do") {
+		if source == table.String() && strings.Contains(events, verb) &&
+			head.index("when") >= head.index("do") {
 			m.warn(f, s, "the statement starts the flow "+row.Text(0)+" for each row; if it should not, "+
 				"give the flow a WHEN in an earlier migration")
 		}
@@ -156,7 +158,7 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 	return nil
 }
 
-// ConflictWith returns a column that f's handwritten statements use and another file's change, or "".
+// ConflictWith returns a column that f's handwritten statements use and other's change, or "".
 func (f *File) ConflictWith(other *File) string {
 	for _, theirs := range other.updates() {
 		for _, ours := range f.updates() {

@@ -203,7 +203,8 @@ func (m *Migrator) checkLock(ctx context.Context, f *File, r record) error {
 		return nil
 	}
 	s := &f.steps[r.StepsDone]
-	if len(s.held) == 0 || r.State == stateSent && (!r.isAt(f) || f.switchStart(r.StepsDone+1) == nil) {
+	if len(s.held) == 0 ||
+		r.State == stateSent && (!r.isAt(f) || f.switchStart(r.StepsDone+1) == nil) {
 		return nil
 	}
 	locks, err := schemadiff.ReadLocks(ctx, m.Client)
@@ -219,7 +220,8 @@ func (m *Migrator) checkLock(ctx context.Context, f *File, r record) error {
 				return !slices.Contains(after, t)
 			})
 		}
-		if slices.ContainsFunc(needed, func(t string) bool { return !slices.Contains(locks[namespace], t) }) {
+		isUnlocked := func(t string) bool { return !slices.Contains(locks[namespace], t) }
+		if slices.ContainsFunc(needed, isUnlocked) {
 			missing = append(missing, schemadiff.LockSQL(namespace, s.held[namespace]))
 		}
 	}
@@ -320,8 +322,8 @@ func (m *Migrator) handleFailure(ctx context.Context, f *File, at record, err er
 	return fault.New(fault.CodeOf(err), "%s. %s", fault.From(err).Message, state)
 }
 
-const released = "The lock was released, and the app works as before. The next run starts again at " +
-	"the lock, so you can edit everything below it."
+const released = "The lock was released, and the app works as before. The next run starts " +
+	"again at the lock, so you can edit everything below it."
 
 // releaseAfter releases the lock after a failure if it can, and describes the outcome.
 func (m *Migrator) releaseAfter(ctx context.Context, f *File, at record, err error) string {

@@ -32,8 +32,8 @@ import (
 // The server remembers a request id for a day, and only for the same user and text. Outside these
 // limits the outcome is unknown, and the user has to state it with an Assumption.
 //
-// A lock between runs, with a lease, was rejected. It would make the next run wait after a crash, and the
-// protocol above would still be needed for a run that stalls for longer than its lease.
+// A lock between runs, with a lease, was rejected. It would make the next run wait after a crash,
+// and the protocol above would still be needed for a run that stalls for longer than its lease.
 
 const (
 	requestIDHours = 23              // for which a request id is safe to send again
@@ -379,8 +379,9 @@ func (m *Migrator) recordFailure(
 // checkResendable returns an error unless sending r's step again is safe.
 func (m *Migrator) checkResendable(ctx context.Context, f *File, r record) error {
 	// A backup has neither request ids nor jobs, but may have a part of the statement's work.
-	restores, err := m.Client.Query(ctx, "SELECT 1 FROM system.jobs j, "+historyTable+" h WHERE j.kind = "+
-		"'restore' AND j.finished_at >= h.updated_at AND h.request_id = $1 LIMIT 1", r.RequestID)
+	restores, err := m.Client.Query(ctx, "SELECT 1 FROM system.jobs j, "+historyTable+" h "+
+		"WHERE j.kind = 'restore' AND j.finished_at >= h.updated_at AND h.request_id = $1 LIMIT 1",
+		r.RequestID)
 	if err != nil {
 		return err
 	}

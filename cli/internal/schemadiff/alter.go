@@ -146,8 +146,9 @@ func (t *tableChange) columnLoss(name string) string {
 // canDropLast reports whether no other change needs a dropped column to be gone.
 func (t *tableChange) canDropLast(name string, target *Schema) bool {
 	col := t.from.column(name)
-	if t.to.has(name) || col.name == "" || col.formula() != "" || col.typ == "FILE" || col.hasExpression() ||
-		mentions(t.from.primaryKey, name) || mentions(col.rest, "auto_increment") {
+	if t.to.has(name) || col.name == "" || col.formula() != "" || col.typ == "FILE" ||
+		col.hasExpression() || mentions(t.from.primaryKey, name) ||
+		mentions(col.rest, "auto_increment") {
 		return false
 	}
 	return !slices.ContainsFunc(target.objects, func(o *object) bool { // the name may be ambiguous

@@ -144,8 +144,8 @@ func (t *table) eachPart(add func(kind, name, text string, summary bool)) {
 }
 
 // restatedPart matches the actions that repeat or remove a whole part, even if it ends up the same.
-var restatedPart = regexp.MustCompile(`(?:(?:MODIFY|CHANGE) (COLUMN)|DROP (CHECK|FOREIGN KEY|POLICY)) (` +
-	sqltext.QuotedName + `)`)
+var restatedPart = regexp.MustCompile(
+	`(?:(?:MODIFY|CHANGE) (COLUMN)|DROP (CHECK|FOREIGN KEY|POLICY)) (` + sqltext.QuotedName + `)`)
 
 // expectations returns the old definitions of everything that the plan changes.
 func (p *Plan) expectations() (list []Expectation) {

@@ -47,7 +47,8 @@ func NewlyBroken(ctx context.Context, c *client.Client, before *Schema) (list []
 
 // brokenPrograms returns the first problem of each procedure and flow that is also in known. The
 // server reports it when the program is replaced by itself.
-func brokenPrograms(ctx context.Context, c *client.Client, known *Schema) (map[string]string, error) {
+func brokenPrograms(ctx context.Context, c *client.Client, known *Schema,
+) (map[string]string, error) {
 	s, err := Read(ctx, c)
 	if err != nil {
 		return nil, err

@@ -287,8 +287,7 @@ func (p *project) migrate(kill bool, flags []string) ([]byte, error) {
 	go func() { done <- cmd.Wait() }()
 	for kill && len(done) == 0 {
 		if progress() < at {
-			time.Sleep(time.Millisecond)
-			continue
+			continue // each query is a round trip, so this does not spin
 		}
 		p.kills++
 		if victim >= len(p.nodes) {

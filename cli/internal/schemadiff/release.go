@@ -122,7 +122,8 @@ func (r *release) finish(last *comparison, locks Locks, fill []Step) {
 
 // lock appends the statements after which exactly the given tables are locked.
 func (r *release) lock(locks Locks) {
-	for _, namespace := range append(sortedKeys(locks), without(sortedKeys(r.held), sortedKeys(locks))...) {
+	locked := sortedKeys(locks)
+	for _, namespace := range append(locked, without(sortedKeys(r.held), locked)...) {
 		if !slices.Equal(r.held[namespace], locks[namespace]) {
 			r.Steps = append(r.Steps, Step{SQL: LockSQL(namespace, locks[namespace]),
 				id: parseID(kindNamespace, namespace)})

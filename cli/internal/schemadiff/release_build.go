@@ -182,8 +182,9 @@ func (r *release) widen(t *tableChange, selected func(column string) bool) []Ste
 				}
 			} else if to.holds(from) {
 				old.typ = next.typ
-			} else if precision := from.digits() + to.scale; to.family == "DECIMAL" && precision <= maxPrecision &&
-				to.scale > from.scale && (from.isInteger() || from.family == to.family) {
+			} else if precision := from.digits() + to.scale; to.family == "DECIMAL" &&
+				precision <= maxPrecision && to.scale > from.scale &&
+				(from.isInteger() || from.family == to.family) {
 				old.typ = fmt.Sprintf("DECIMAL(%d, %d)", precision, to.scale)
 			}
 		})
@@ -231,7 +232,8 @@ func (t *tableChange) inOldNames(now *table, clause string) (string, bool) {
 			continue
 		}
 		old := now.column(t.oldName(next.name))
-		if old.typ != next.typ || old.collation() != next.collation() || old.formula() != next.formula() ||
+		if old.typ != next.typ || old.collation() != next.collation() ||
+			old.formula() != next.formula() ||
 			!t.from.has(next.name) && slices.Contains(t.removed, next.name) {
 			return "", false
 		}

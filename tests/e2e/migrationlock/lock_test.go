@@ -81,7 +81,7 @@ func (a *app) held(write func() error) <-chan error {
 	a.Helper()
 	waiting := func() int {
 		return len(testkit.Must(a, a.root,
-			"SELECT id FROM system.processes WHERE milliseconds > 100 AND kind <> 'SELECT'").Rows)
+			"SELECT id FROM system.processes WHERE milliseconds > 100 AND statement NOT LIKE '%processes%'").Rows)
 	}
 	before, done := waiting(), make(chan error, 1)
 	go func() { done <- write() }()
