@@ -280,9 +280,13 @@ func (x *Executor) changed(t *ddl.Table) live.EndReason {
 	if groupwatch.TableByID(t.ID) == t {
 		return ""
 	}
-	now, err := x.Reader.Catalog.Snapshot().Table(t.Namespace, string(t.Name))
+	tables := x.Reader.Catalog.Snapshot()
+	now, err := tables.Table(t.Namespace, string(t.Name))
 	switch {
 	case err != nil:
+		if _, renamed := tables.TableByID(t.ID); renamed {
+			return live.SchemaChanged
+		}
 		return live.TableDropped
 	case now.ID != t.ID:
 		return live.TableTruncated

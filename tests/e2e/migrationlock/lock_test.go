@@ -250,7 +250,7 @@ var cases = map[string]func(*app){
 		await := func(text string) {
 			for {
 				m, err := s.Read(a.Context())
-				if err != nil || m.Type == "error" {
+				if err != nil || m.Type == "error" || m.Type == "unsubscribed" {
 					a.Fatal(m, err)
 				}
 				if strings.Contains(string(m.Raw), text) {
