@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -44,6 +45,7 @@ type imported struct {
 	GroupRows int64    `json:"group_rows,omitempty"`
 	Rounded   int64    `json:"rounded,omitempty"` // see ownerdata.Import
 	Expiring  []string `json:"expiring,omitempty"`
+	Migrated  []string `json:"migrated,omitempty"`
 }
 
 // importOf is the parameter of the jobs that take archives in.
@@ -140,6 +142,9 @@ func (o *Owners) Copy(ctx context.Context, id session.Identity, from, to ident.U
 		return Export{}, fault.New(fault.InvalidParameter,
 			"can't copy %s to itself; specify a different owner after TO", detail.Owner(to))
 	}
+	if locks := o.Catalog.Snapshot().MigrationLocks(); len(locks) > 0 { // rows may be half filled
+		return Export{}, locks[0].Err()
+	}
 	params := map[string]string{copyTo: string(to)}
 	if author := requiredAuthor(id, to); author != "" {
 		params[copyAuthor] = string(author)
@@ -178,6 +183,10 @@ func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {
 		}
 		if len(done.Expiring) > 0 {
 			left += "; " + expiry.Notice + ": " + strings.Join(done.Expiring, ", ")
+		}
+		if len(done.Migrated) > 0 {
+			left += "; warning: the export is older than a migration of " +
+				strings.Join(done.Migrated, ", ") + ", so " + migrationlock.MissedFill
 		}
 		w.Say("%d rows in %d tables and %d files%s", done.Rows, done.Tables, done.Files, left+note)
 		return nil

@@ -316,7 +316,11 @@ func (m *tableImport) insert(ctx context.Context) error {
 			}
 		}
 		present = present[len(rows):]
-		if err := m.insertMissing(ctx, missing); err != nil {
+		if err := m.checkNotMigrated(); err != nil {
+			return err
+		}
+		// The INSERT may have waited for a migration, so this is checked again.
+		if err := cmp.Or(m.insertMissing(ctx, missing), m.checkNotMigrated()); err != nil {
 			return err
 		}
 		return m.from.Progress(int64(len(rows)), 0, 0)
@@ -328,7 +332,20 @@ func (m *tableImport) insert(ctx context.Context) error {
 	if m.t.Retain != 0 && len(m.present) > 0 {
 		m.from.Expiring = append(m.from.Expiring, m.t.FullName())
 	}
+	if m.t.LockedAt.After(manifestOf(m.from.Manifest).At) && slices.Contains(m.present, false) {
+		m.from.Migrated = append(m.from.Migrated, m.t.FullName())
+	}
 	return m.from.Progress(0, 1, 0)
+}
+
+// checkNotMigrated stops an import of which only the first rows would get a migration's fill.
+func (m *tableImport) checkNotMigrated() error {
+	now, err := m.Catalog.Snapshot().Table(m.t.Namespace, string(m.t.Name))
+	if err != nil || now.LockedAt.Equal(m.t.LockedAt) {
+		return err
+	}
+	return fault.New(fault.InvalidParameter, "a migration of table %s has begun during the import; "+
+		"delete the imported rows that remain, and import again when it has ended", m.t.FullName())
 }
 
 // insertMissing inserts rows that check has not found. A flow that reacts to earlier rows of the

@@ -42,7 +42,7 @@ func (o *Owners) importHere(
 		var done imported
 		r.Progress = func(rows int64, tables, files int) error {
 			done.Rows, done.Tables, done.Files = done.Rows+rows, done.Tables+tables, done.Files+files
-			done.Rounded, done.Expiring = r.Rounded, r.Expiring
+			done.Rounded, done.Expiring, done.Migrated = r.Rounded, r.Expiring, r.Migrated
 			return emit(done)
 		}
 		for _, g := range manifestOf(r.Manifest).Groups {

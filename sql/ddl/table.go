@@ -189,6 +189,8 @@ type Table struct {
 	// Locks is how many of the latest versions were made by migrations' locks, which raise Version
 	// only to fence writes. They add nothing to Past, once release 0.5 need not read the table.
 	Locks ident.SchemaVersion `json:"locks,omitempty"`
+	// LockedAt is when a migration has last locked the table. Rows from before may lack its fill.
+	LockedAt time.Time `json:"locked_at,omitzero"`
 	// Since is the seq at which the table was created or last truncated. Changes with a
 	// lower seq do not belong to it.
 	Since clock.Seq `json:"since,omitempty"`

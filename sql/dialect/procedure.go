@@ -198,7 +198,8 @@ func (p *parser) procedureParam(n *ast.CreateProcedure) error {
 func (p *parser) paramDefault(param *ast.ProcedureParam) (*ddl.Default, error) {
 	at := p.i
 	d, err := (&tableBuilder{parser: p}).defaultValue(param.Type)
-	if fault.Is(err, fault.Unsupported) || err == nil && d.Func != "" {
+	if fault.Is(err, fault.Unsupported) && p.toks[at].Kind != BitString ||
+		err == nil && d.Func != "" {
 		return nil, p.at(at, fault.New(fault.Unsupported, "the DEFAULT of parameter %s must be a "+
 			"literal or NULL; for a computed value, use DEFAULT NULL and COALESCE(%[1]s, ...) in the "+
 			"steps", param.Name))

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/sql/internal/dml"
@@ -100,6 +101,13 @@ func (x *execution) undoChanges(n *ast.UndoChanges) error {
 			{Name: "conflicts", Kind: value.JSON, NotNull: true},
 		}}
 	x.result.Undo.Warnings = x.undoWarnings(conflicts, beyondRows, undone)
+	for _, r := range all {
+		if r.Conflict == "" && r.PredatesMigration() {
+			x.result.Undo.Warnings = append(x.result.Undo.Warnings, "the label has deleted rows of "+
+				r.TableName(&x.Frame)+" before a migration, so "+migrationlock.MissedFill)
+			break
+		}
+	}
 	return nil
 }
 

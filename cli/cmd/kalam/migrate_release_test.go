@@ -294,13 +294,14 @@ func TestKalam_migrate_does_not_repeat_a_fill_with_a_condition(t *testing.T) {
 }
 
 func TestKalam_migrate_fills_the_rows_of_dropped_users(t *testing.T) {
-	const log = "CREATE TABLE log (name TEXT);"
+	const log = "CREATE TABLE log (name TEXT); CREATE SHARED TABLE names (name TEXT);"
 	a := newApp(t, people)
 	a.as("ben", "INSERT INTO app.people VALUES (1, 'Ben Gone')")
 	testkit.Must(t, a.server.Root(), "DROP USER 'ben'")
-	a.saveFill(splitNames + "; INSERT INTO app.*.log (_owner, name) SELECT _owner, name FROM app.*.people")
+	a.saveFill(splitNames + "; INSERT INTO app.*.log (_owner, name) SELECT _owner, name FROM app.*.people;\n" +
+		"INSERT INTO app.names (name) SELECT name FROM app.*.people")
 	a.diff("split", splitPeople+log, "--allow-drop")
-	a.migrate("")
+	a.want(0, "", "does not copy the rows of dropped users", "", "migrate", a.path(""))
 	a.wantRows(allNames)
 	testkit.Must(t, a.server.Root(), "RESTORE USER 'ben'")
 	a.wantRows(allNames, "Ben/Gone")
@@ -415,4 +416,38 @@ func TestKalam_migrate_does_not_repeat_a_fill_after_a_restore(t *testing.T) {
 	a.migrate("a backup was restored", "--url", a.server.URL)
 	a.migrate("", "--url", a.server.URL, "--assume", "applied")
 	a.wantRows("SELECT cents FROM app.*.t", "500")
+}
+
+func TestKalam_migrate_diff_refuses_fills_that_would_read_other_values(t *testing.T) {
+	table := func(name, columns string) string {
+		return "CREATE TABLE " + name + " (id INT PRIMARY KEY, " + columns + ");"
+	}
+	a := newApp(t, table("t", "p INT, q INT"))
+	a.saveFill("-- repeatable\nUPDATE app.*.t SET at = _updated WHERE NOT (at <=> _updated)")
+	a.refusesDiff(table("t", "p INT, q INT, at TIMESTAMP"), "would change its values again")
+	a.saveFill("-- repeatable\nUPDATE app.*.t SET q = p WHERE NOT (q <=> p);\n" +
+		"-- repeatable\nUPDATE app.*.t SET p = q * 100 WHERE NOT (p <=> q * 100)")
+	a.refusesDiff(table("t", "p INT, q INT"), "would change its values again")
+
+	a.saveFill("UPDATE app.*.t SET p = old * 100")
+	a.refusesDiff(table("t", "old INT, q INT, p INT"), "the fill names app.t.p,", "--rename", "app.t.p=old")
+	a.saveFill("UPDATE app.*.t SET q = q + 1")
+	a.refusesDiff(table("t", "q INT"), "the fill names app.t.q,", "--rename", "app.t.p=q", "--allow-drop")
+	a.saveFill("INSERT INTO app.*.t (_owner, id) SELECT _owner, id FROM app.*.old")
+	a.refusesDiff(table("old", "p INT, q INT")+table("t", "z INT"), "the fill names app.t,", "--rename", "app.t=old")
+}
+
+func TestKalam_migrate_fills_the_rows_of_a_running_import(t *testing.T) {
+	const table = "CREATE TABLE t (id INT PRIMARY KEY, cents INT);"
+	a := newApp(t, table)
+	a.as("ana", "INSERT INTO app.t VALUES (0, 5)")
+	for rows := 1; rows < 1<<15; rows *= 2 {
+		a.as("ana", fmt.Sprintf("INSERT INTO app.t SELECT id + %d, cents FROM app.t", rows))
+	}
+	a.saveFill("UPDATE app.*.t SET cents = cents * 100")
+	a.diff("cents", table)
+	testkit.Must(t, a.server.Root(), "COPY USER 'ana' TO 'ben'")
+	a.migrate("", "--skip-checks")
+	a.wantRows("SELECT status FROM system.jobs WHERE kind = 'copy'", "completed")
+	a.wantRows("SELECT COUNT(*) FROM app.*.t WHERE cents = 500", "65536")
 }

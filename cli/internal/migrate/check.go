@@ -47,7 +47,9 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 		return nil
 	}
 	for f, s := range eachStep(files, pending, false) {
-		if err := cmp.Or(m.checkSyntax(ctx, f, s), m.checkUpgraded(ctx, f, s)); err != nil {
+		err := cmp.Or(m.checkSyntax(ctx, f, s), m.checkUpgraded(ctx, f, s),
+			m.warnOfDroppedUsers(ctx, f, s))
+		if err != nil {
 			return err
 		}
 	}

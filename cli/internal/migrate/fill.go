@@ -26,8 +26,19 @@ func (s *step) writes() bool {
 	return verb != "" || s.isTransaction() || s.verb() == "CALL"
 }
 
-// fingerprint identifies a step's text, wherever it is in its file.
-func (s *step) fingerprint() string { return checksum(trimLines(join(s.statements)))[:16] }
+// fingerprint identifies a step's text, wherever it is in its file and however it is spaced.
+func (s *step) fingerprint() string {
+	var words []string
+	for _, st := range s.statements {
+		for _, t := range tokenize(st.Text) {
+			if t.Kind == steps.String {
+				t.Value = st.Text[t.Start:t.End] // in its own case
+			}
+			words = append(words, t.Value)
+		}
+	}
+	return checksum(strings.Join(words, " "))[:16]
+}
 
 // tables returns the tables that a step names, except for the server's own.
 func (s *step) tables() (list []tableName) {
@@ -137,6 +148,9 @@ func asUpdate(sql, namespace string) *update {
 	return u
 }
 
+// versionColumns are the hidden columns that any UPDATE of a row changes.
+var versionColumns = columnSet{"_updated": true, "_seq": true}
+
 func (u *update) reads(columns columnSet) bool {
 	for name := range columns {
 		if u.sources[name] || u.tested[name] {
@@ -186,6 +200,9 @@ func (f *File) canRunAgain(s *step) bool {
 	u := asUpdate(s.statements[0].Text, s.namespace)
 	if s.repeatable || u == nil {
 		return s.repeatable
+	}
+	if u.reads(versionColumns) {
+		return false
 	}
 	for i := range f.steps {
 		for _, st := range f.steps[i].statements {

@@ -29,7 +29,8 @@ func (f *File) checkRepeatable() error {
 			continue
 		}
 		u := asUpdate(s.statements[0].Text, s.namespace)
-		if u != nil && len(u.condition) == 0 && accumulates(s.tokens().after("set")) {
+		if u != nil && (len(u.condition) == 0 && accumulates(s.tokens().after("set")) ||
+			u.reads(versionColumns) || f.overwritesSourcesEarly(u, i)) {
 			return invalid("line %d of %s is repeatable, but would change its values again each time; "+
 				"remove the mark", s.line(), f.Name)
 		}
@@ -51,6 +52,15 @@ func (f *File) checkRepeatable() error {
 func accumulates(list tokens) bool {
 	return slices.ContainsFunc(list.split(","), func(a tokens) bool {
 		return len(a) > 4 && a[0].Value == a[2].Value && a.is(3, "+", "-", "*", "/")
+	})
+}
+
+// overwritesSourcesEarly reports whether a repeatable step after step i changes a column that u
+// reads. The second pass of u would then see that step's result.
+func (f *File) overwritesSourcesEarly(u *update, i int) bool {
+	return slices.ContainsFunc(f.steps[i+1:], func(s step) bool {
+		later := asUpdate(s.statements[0].Text, s.namespace)
+		return s.repeatable && later != nil && later.table == u.table && u.reads(later.assigned)
 	})
 }
 
@@ -156,6 +166,21 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 		}
 	}
 	return nil
+}
+
+// warnOfDroppedUsers warns if a step copies all owners' rows into one table, as long as there are
+// dropped users. Only a write for all owners includes their rows.
+func (m *Migrator) warnOfDroppedUsers(ctx context.Context, f *File, s *step) error {
+	_, target := s.tokens().write()
+	if !s.copiesRows() || isAllOwners(target) || !allOwners.MatchString(s.statements[0].Text) {
+		return nil
+	}
+	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.users WHERE deleted_at IS NOT NULL LIMIT 1")
+	if err == nil && len(res.Rows) > 0 {
+		m.warn(f, s, "the statement does not copy the rows of dropped users; keep the old table, or "+
+			"first RESTORE those whose rows you need")
+	}
+	return err
 }
 
 // ConflictWith returns a column that f's handwritten statements use and other's change, or "".

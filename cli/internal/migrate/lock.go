@@ -237,6 +237,23 @@ func (m *Migrator) checkLock(ctx context.Context, f *File, r record) error {
 		f.Name, s.line(), strings.Join(missing, "; ")))
 }
 
+// awaitImports waits before a lock for the imports of user data that have begun. The lock would
+// make them fail halfway.
+func (m *Migrator) awaitImports(ctx context.Context, f *File, s *step) error {
+	jobs, err := m.Client.Query(ctx, "SELECT job_id FROM system.jobs WHERE kind IN ('import', 'copy') "+
+		"AND status IN ('queued', 'running', 'retrying')")
+	if err != nil {
+		return err
+	}
+	for _, job := range jobs.Rows {
+		m.warn(f, s, "waiting for job "+job.Text(0)+", which imports a user's data; KILL JOB ends it")
+		if _, err := m.waitForJob(ctx, job.Text(0)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // reached returns the number of steps that may have had an effect.
 func (r *record) reached() int {
 	if slices.Contains(r.Ran, partlyApplied) {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -130,6 +131,11 @@ func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, erro
 		return m.sendNew(ctx, f, r.with(f, r.StepsDone), pass)
 	}
 	s, next := &f.steps[r.StepsDone], r.with(f, r.StepsDone+1)
+	if s.unlock != nil {
+		if err := m.awaitImports(ctx, f, s); err != nil {
+			return r, err
+		}
+	}
 	if s.rolledBack {
 		m.warn(f, s, "the transaction ends with ROLLBACK, so its statements were not sent")
 		return next, m.history.save(ctx, next)
@@ -280,35 +286,41 @@ func (m *Migrator) awaitJobs(ctx context.Context, rs *client.Results) error {
 	return nil
 }
 
-func (m *Migrator) awaitJob(ctx context.Context, id string) error {
+// waitForJob returns the result of WAIT FOR JOB, however long the job takes.
+func (m *Migrator) waitForJob(ctx context.Context, id string) (*client.Result, error) {
 	for {
 		res, err := m.Client.Query(ctx, "WAIT FOR JOB "+sqltext.String(id)+" TIMEOUT '20s'")
-		if fault.Is(err, fault.StatementTimeout) && ctx.Err() == nil {
-			continue
+		if !fault.Is(err, fault.StatementTimeout) || ctx.Err() != nil {
+			return res, err
 		}
-		if err != nil {
-			return err
-		}
-		var job struct{ Status, Error string }
-		if len(res.Rows) != 1 || json.Unmarshal(res.Rows[0].AppendJSON(nil), &job) != nil {
-			return fault.New(fault.Internal, "the server did not return the status of job %s", id)
-		}
-		if job.Status == "completed" || job.Status == "skipped" {
-			return nil
-		}
-		// The run stays at this statement until it succeeds, so the server need not protect the job's
-		// sources. For jobs that protect nothing, the error is that they have already ended.
-		_, err = m.Client.Query(ctx, "KILL JOB "+sqltext.String(id))
-		if err != nil && !fault.Is(err, fault.InvalidParameter) {
-			job.Error += "; KILL JOB then failed: " + err.Error()
-		}
-		if changedNoRow(res.Rows[0]) {
-			return fault.Wrap(fault.InvalidParameter, errNoRowChanged,
-				"job %s ended with the status failed, and has changed nothing: %s", id, job.Error)
-		}
-		return invalid("job %s ended with the status %s, and may have done a part of its work: %s",
-			id, job.Status, job.Error)
 	}
+}
+
+// awaitJob waits for a job, and returns an error unless it has succeeded.
+func (m *Migrator) awaitJob(ctx context.Context, id string) error {
+	res, err := m.waitForJob(ctx, id)
+	if err != nil {
+		return err
+	}
+	var job struct{ Status, Error string }
+	if len(res.Rows) != 1 || json.Unmarshal(res.Rows[0].AppendJSON(nil), &job) != nil {
+		return fault.New(fault.Internal, "the server did not return the status of job %s", id)
+	}
+	if job.Status == "completed" || job.Status == "skipped" {
+		return nil
+	}
+	// The run stays at this statement until it succeeds, so the server need not protect the job's
+	// sources. For jobs that protect nothing, the error is that they have already ended.
+	_, err = m.Client.Query(ctx, "KILL JOB "+sqltext.String(id))
+	if err != nil && !fault.Is(err, fault.InvalidParameter) {
+		job.Error += "; KILL JOB then failed: " + err.Error()
+	}
+	if changedNoRow(res.Rows[0]) {
+		return fault.Wrap(fault.InvalidParameter, errNoRowChanged,
+			"job %s ended with the status failed, and has changed nothing: %s", id, job.Error)
+	}
+	return invalid("job %s ended with the status %s, and may have done a part of its work: %s",
+		id, job.Status, cmp.Or(job.Error, "it was killed"))
 }
 
 var errNoRowChanged = errors.New("no row was changed")

@@ -142,7 +142,9 @@ func (t *tableChange) markShorterPeriods() {
 	} else if from["HISTORY"] != "" && mayShrink("HISTORY") {
 		t.lose("shortens the history of %s", t.oldID)
 	}
-	if mayShrink("DELETED_RETENTION") {
+	if period(from["DELETED_RETENTION"]) > 0 && from["HISTORY"] == "" && t.copies {
+		t.lose("may rewrite %s, which purges its deleted rows", t.oldID)
+	} else if mayShrink("DELETED_RETENTION") {
 		t.lose("may purge the deleted rows of %s sooner", t.oldID)
 	}
 }

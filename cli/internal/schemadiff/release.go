@@ -65,6 +65,7 @@ func CompareWithFill(from, to *Schema, renames []Rename, fill string) (*Plan, er
 	}
 	r.Warnings = last.Warnings
 	r.refuseUnsafe(last)
+	r.refuseAmbiguous(fill)
 	locks, middle := r.neededLocks(last), slices.Concat(beforeFill, afterFill)
 	changed := r.changedTables(slices.Concat(r.Steps, middle, last.Steps))
 	switch fillStep := r.fillStep(); {
@@ -198,6 +199,35 @@ func (r *release) refuseUnsafe(last *comparison) {
 					"tables, fill them, and move the keys to them; or, if all values can be converted, "+
 					"remove the foreign keys in one migration, change the types in the next, and add the "+
 					"keys again in a third", t.to.id.path(), name, old.typ, next.typ))
+			}
+		}
+	}
+}
+
+// refuseAmbiguous lists the names in a fill that mean one table or column before the renames, when
+// it runs, and another in the new schema.
+func (r *release) refuseAmbiguous(fill string) {
+	refuse := func(path string) {
+		r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill names %s, which is one thing before a rename "+
+			"and another after it; make the rename in a migration of its own", path))
+	}
+	// A fill that also has the old name of what takes a name's place is written for the old schema.
+	isTaken := func(old, next string) bool { return mentions(fill, next) && !mentions(fill, old) }
+	for _, t := range r.paired.changes {
+		if t.from == nil || t.to == nil || !mentions(fill, t.oldID.name, t.to.id.name) {
+			continue
+		}
+		if t.oldID != t.to.id && r.to.table(t.oldID) != nil && mentions(fill, t.oldID.name) {
+			refuse(t.oldID.path())
+		} else if t.oldID != t.to.id && r.from.table(t.to.id) != nil &&
+			isTaken(t.oldID.name, t.to.id.name) {
+			refuse(t.to.id.path())
+		}
+		for _, c := range t.renames {
+			if t.to.has(c.From) && mentions(fill, c.From) {
+				refuse(t.oldID.path() + "." + c.From)
+			} else if r.from.table(t.oldID).has(c.To) && isTaken(c.From, c.To) {
+				refuse(t.oldID.path() + "." + c.To)
 			}
 		}
 	}

@@ -91,6 +91,7 @@ func TestCompare_marks_losses(t *testing.T) {
 		{table + "a ENUM('a'[, 'b'|]))", "converts"},
 		{table + "a INT[| AS (id + 1)])", "replaces the values"},
 		{table + "a INT) WITH (HISTORY = '[30d|1d]')", "shortens"},
+		{table + "a INT[|, b UUID DEFAULT UUID_V7()]) WITH (DELETED_RETENTION = '30d')", "purges its deleted rows"},
 		{table + "a INT) [WITH (HISTORY = '1d')|]", "shortens"},
 		{table + "a INT[|, INDEX ((a + 1))]) WITH (HISTORY = '1d')", "clears its history"},
 		{table + "a INT[|, b UUID NOT NULL DEFAULT UUID_V7()]) WITH (HISTORY = '1d')", "clears its history"},

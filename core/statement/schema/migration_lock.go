@@ -60,7 +60,7 @@ func (s *steps) lockTables(
 // lockedVersion returns t with a version that only serves as a fence.
 func (s *steps) lockedVersion(ctx context.Context, t *ddl.Table) (*ddl.Table, error) {
 	next := *t
-	next.Version, next.Locks = t.Version+1, t.Locks+1
+	next.Version, next.Locks, next.LockedAt = t.Version+1, t.Locks+1, s.Now().UTC()
 	if active, err := upgrade.Release06.Active(ctx, s.Tables); active || err != nil {
 		return &next, err
 	}

@@ -42,6 +42,8 @@ const (
 	RequestPrefix = "migrate-"
 	// MaxAge is the time after which a lock counts as left behind, unless Option is set again.
 	MaxAge = time.Minute
+	// MissedFill ends the warning about rows that return from before a table's last lock.
+	MissedFill = "these rows lack any values that the migration has filled in or converted; check them"
 
 	defaultWait = 10 * time.Second
 )

@@ -42,6 +42,12 @@ type Reversal struct {
 // NewestFirst orders reversals against the order of the label's changes.
 func NewestFirst(a, b *Reversal) int { return cmp.Compare(b.changedAt, a.changedAt) }
 
+// PredatesMigration reports whether the row was deleted when a migration has last locked its table.
+// A fill does not reach such a row, so there is no conflict that would show it.
+func (r *Reversal) PredatesMigration() bool {
+	return r.missing && r.Before != nil && r.changedAt.Time().Before(r.Table.LockedAt)
+}
+
 // TableName returns the name by which the caller refers to the row's table.
 func (r *Reversal) TableName(f *expr.Frame) string { return tableName(f, r.Table, r.Owner) }
 

@@ -76,20 +76,21 @@ func (a *app) want(query, want string) {
 	}
 }
 
+func (a *app) waiting() int {
+	return len(testkit.Must(a, a.root,
+		"SELECT id FROM system.processes WHERE milliseconds > 100 AND statement NOT LIKE '%processes%'").Rows)
+}
+
 // held starts a write, and returns once it waits. The caller receives its error.
 func (a *app) held(write func() error) <-chan error {
 	a.Helper()
-	waiting := func() int {
-		return len(testkit.Must(a, a.root,
-			"SELECT id FROM system.processes WHERE milliseconds > 100 AND statement NOT LIKE '%processes%'").Rows)
-	}
-	before, done := waiting(), make(chan error, 1)
+	before, done := a.waiting(), make(chan error, 1)
 	go func() { done <- write() }()
 	testkit.Eventually(a, "the write to wait", func() bool {
 		if len(done) > 0 {
 			a.Fatalf("the write did not wait: %v", <-done)
 		}
-		return waiting() > before
+		return a.waiting() > before
 	})
 	return done
 }
@@ -228,6 +229,43 @@ var cases = map[string]func(*app){
 		if status := <-done; status != http.StatusCreated {
 			a.Errorf("an upload got status %d", status)
 		}
+	},
+	"rows from before a lock return with a warning": func(a *app) {
+		await := func(job string) string {
+			testkit.Must(a, a.root, "WAIT FOR JOB '"+job+"'")
+			return fmt.Sprint(testkit.Must(a, a.root, "SELECT status, message, error FROM system.jobs WHERE job_id = ?", job).Strings())
+		}
+		wantText := func(got, part string) {
+			if !strings.Contains(got, part) {
+				a.Errorf("got %s, want %q in it", got, part)
+			}
+		}
+		a.run("ALTER TABLE people SET (HISTORY = '1d')")
+		export := testkit.Must(a, a.root, "EXPORT USER DATA FOR 'ana'").Strings()[0]
+		await(export[1])
+		load := func() string {
+			return testkit.Must(a, a.root, "IMPORT USER DATA FROM '"+export[0]+"' AS 'ana'").Strings()[0][0]
+		}
+		if _, err := a.ana.Post(a.Context(), wire.PathSQL, "application/json",
+			strings.NewReader(`{"sql": "DELETE FROM app.people", "label": "gone"}`)); err != nil {
+			a.Fatal(err)
+		}
+		a.lock("people")
+		_, err := a.root.SQL(a.Context(), "COPY USER 'ana' TO 'ben'")
+		a.wantLocked("a copy", err)
+		a.lock("")
+		wantText(fmt.Sprint(testkit.Must(a, a.ana, "UNDO CHANGES LABEL 'gone'").Warnings), migrationlock.MissedFill)
+		testkit.Must(a, a.ana, "DELETE FROM people; DELETE FROM teams")
+		wantText(await(load()), "older than a migration of app.people")
+
+		testkit.Must(a, a.ana, "DELETE FROM people; DELETE FROM teams")
+		a.lock("teams")
+		job := load()
+		testkit.Eventually(a, "the import to wait", func() bool { return a.waiting() > 0 })
+		a.lock("teams,people")
+		a.lock("")
+		wantText(await(job), "has begun during the import")
+		a.want("SELECT COUNT(*) FROM app.ana.people", "[[0]]")
 	},
 	"flows spend no attempts": func(a *app) {
 		defer migrationlock.SetWaitForTests(0)()

@@ -93,6 +93,8 @@ type Import struct {
 	Rounded int64
 	// Expiring names the loaded tables that have RETAIN.
 	Expiring []string
+	// Migrated names the loaded tables that a migration has locked since the export.
+	Migrated []string
 	// Progress reports further rows, tables and files as done.
 	Progress func(rows int64, tables, files int) error
 }
