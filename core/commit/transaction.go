@@ -198,13 +198,17 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	return answerOf(planned, 0, 0), tx.rememberInsertID(st)
 }
 
-// checkSameRules refuses to change a pending row again after its table was altered or locked. The
-// merged write would have the new schema version, so the commit would no longer notice that the
-// first write was checked under the old rules, or was missed by a migration's fill.
+// checkSameRules refuses to change a pending row again after its table was locked, or its rules
+// may have changed. The merged write would have the new schema version, so the commit would no
+// longer notice that the first write was missed by a fill, or was checked under the old rules.
 func (tx *Transaction) checkSameRules(st *Statement) error {
 	for one := range st.Planned.Writes.All() {
 		first := tx.set.Lookup(one.Table.ID, one.User, one.PK)
-		if first != nil && first.Table.Version != one.Table.Version {
+		if first == nil || first.Table.Version == one.Table.Version {
+			continue
+		}
+		if one.Table.Rules != nil || one.Table.Owners != ddl.BothOwners ||
+			!first.Table.LockedAt.Equal(one.Table.LockedAt) {
 			return fault.New(fault.TransactionConflict, "table %s or its rules were changed after "+
 				"the transaction wrote to it; roll back and run it again", one.Table.FullName())
 		}

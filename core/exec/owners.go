@@ -3,7 +3,6 @@ package exec
 import (
 	"context"
 	"sync/atomic"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -39,7 +38,7 @@ type ownerPlan struct {
 	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
 	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
 	jobSource    bulk.Source    // of that job, if it inserts
-	jobNow       time.Time      // of that job, if it has AS OF
+	jobNow       int64          // of that job in Unix microseconds, if it has AS OF
 	ownTable     *ddl.Table     // see noteOwnTable
 	dumpedTable  *ddl.Table     // likewise
 	groupTable   *ddl.Table     // see groupCheckingRights
@@ -116,7 +115,7 @@ func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerS
 	asOf clock.Seq,
 ) error {
 	r := j.run
-	if r.owners.jobNow = env.Now; all == nil {
+	if r.owners.jobNow = env.Now.UnixMicro(); all == nil {
 		return nil
 	}
 	if r.req.Step != nil {

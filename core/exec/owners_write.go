@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -129,10 +130,14 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	if err := r.x.Commits.NoteIrreversible(ctx, origin, note); err != nil {
 		return nil, err
 	}
+	var now time.Time
+	if noted.jobNow != 0 {
+		now = time.UnixMicro(noted.jobNow).UTC()
+	}
 	rec, err := r.x.owners.Jobs.Start(ctx, kind, noted.jobTable, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
 		JSONParams: r.req.JSONParams, Source: noted.jobSource, TimeZone: zone, Collation: collation,
-		Now: noted.jobNow, WithDropped: isMigration(r.id, r.req),
+		Now: now, WithDropped: isMigration(r.id, r.req),
 	}, identified)
 	if err == nil && kind == bulk.Insert && noted.jobSource.Table == 0 {
 		// It has one step for each shard. Scripts expect their next statement to see the rows.

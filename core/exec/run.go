@@ -58,6 +58,7 @@ type run struct {
 	// opensTemporary is set during planning if a temporary table is used.
 	opensTemporary bool
 	guess          guessState
+	filling        ident.TableID // the hidden table that the statement inserts into; see FillTable
 
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
@@ -68,8 +69,7 @@ type run struct {
 	counts *result.WriteCounts // of the write that was done; nil before
 	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
 
-	filling ident.TableID // the hidden table that the statement inserts into; see FillTable
-	filled  *Result       // of the FillTable that the statement has called, or nil
+	filled *Result // of the FillTable that the statement has called, or nil
 
 	told     *statement.Answer // see statement.Call.Once
 	warnings *[]string         // see statement.Call.Warnings
@@ -96,8 +96,7 @@ type run struct {
 	plannedOn *catalog.Snapshot   // of the last attempt, or nil
 	metLock   *migrationlock.Lock // that has refused the last attempt, or nil
 
-	embeddings *embeddings       // shared with nested runs; nil refuses EMBED
-	embedder   result.Embeddings // the run itself, for result.Env.Embeddings to point to
+	embeddings *embeddings // shared with nested runs; nil refuses EMBED
 
 	// These are set while the statement is planned.
 	owners    ownerPlan
@@ -116,7 +115,6 @@ func (r *run) nested() *run {
 		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
 		forwardable: r.forwardable, embeddings: r.embeddings, usage: r.usage,
 	}
-	n.embedder = (*embedder)(n)
 	n.memory.Open(r.x.Memory, payerOf(r.id))
 	return n
 }
@@ -133,7 +131,7 @@ func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink
 		session: st.State, placedFor: st.Shard, forwardable: st.Forwardable,
 	}
 	if x.Models != nil && mayEmbed(st.Parsed.Kind) {
-		both.run.embeddings, both.run.embedder = &both.embeddings, (*embedder)(&both.run)
+		both.run.embeddings = &both.embeddings
 	}
 	if err := both.run.do(ctx, sink); err != nil {
 		return both.run.nameTimeout(ctx, err)
@@ -374,10 +372,11 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 // env is what package sql sees of the run, on a state that the caller keeps.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
-		env    result.Env
-		rights groupCheckingRights
-		groups joined
-		roles  cachedGroups
+		env      result.Env
+		rights   groupCheckingRights
+		groups   joined
+		roles    cachedGroups
+		embedder result.Embeddings
 	}{env: r.x.Env, groups: r.joined(s)}
 	all.roles.groups = all.groups.groups
 	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
@@ -411,7 +410,8 @@ func (r *run) env(s *reading.State) *result.Env {
 		env.FileLinks = (*linkSigner)(r)
 	}
 	if r.embeddings != nil {
-		env.Embeddings = &r.embedder
+		all.embedder = (*embedder)(r)
+		env.Embeddings = &all.embedder
 	}
 	if r.system != nil {
 		env.System = r.system

@@ -4,6 +4,9 @@ package show
 
 import (
 	"context"
+	"errors"
+	"io"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
@@ -28,7 +31,7 @@ type Sizes interface {
 func Statements(s Sizes) statement.Table {
 	of := sizes{s}
 	return statement.Table{
-		dialect.ShowNamespaces:  {Run: statement.RowsOf(system.Namespaces)},
+		dialect.ShowNamespaces:  {Run: namespaces},
 		dialect.ShowTables:      {Run: statement.Run(tables)},
 		dialect.ShowIndexes:     {Run: statement.Run(indexes)},
 		dialect.DescribeTable:   {Run: statement.Run(describe)},
@@ -39,6 +42,26 @@ func Statements(s Sizes) statement.Table {
 		dialect.ShowStats:       {Run: statement.Run(of.stats), Who: access.Makers},
 		dialect.ShowSettings:    {Run: statement.RowsOf(system.Settings), Who: access.DBA, Local: true},
 	}
+}
+
+// namespaces answers with system.namespaces, without its last column, locked_at. Programs rely on
+// the columns that the statement was released with.
+func namespaces(ctx context.Context, c *statement.Call) (*statement.Answer, error) {
+	all, err := c.RowsOf(ctx, system.Namespaces, nil)
+	if err != nil {
+		return nil, err
+	}
+	width := len(all.Columns) - 1
+	var rows [][]value.Value
+	row, err := all.Rows.Next(ctx)
+	for ; err == nil; row, err = all.Rows.Next(ctx) {
+		rows = append(rows, slices.Clone(row[:width]))
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return &statement.Answer{Columns: all.Columns[:width], Rows: result.Given(rows)},
+		errors.Join(err, all.Rows.Close())
 }
 
 // tables answers with the tables of a namespace, or of all but the system's where
