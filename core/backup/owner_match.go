@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -143,6 +144,7 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 		covered[live.Namespace] = covered[live.Namespace] || !renamed
 	}
 	r.remarkExpiring(pairs)
+	r.remarkMigrated(pairs)
 	const advice = "use RESTORE NAMESPACE ... AS another_name to recover them"
 	switch {
 	case !anyRows && len(dropped) > 0:
@@ -335,6 +337,20 @@ func (r *rollback) remarkExpiring(pairs []*tablePair) {
 	}
 	if len(expiring) > 0 {
 		r.remarkf("%s: %s", expiry.Notice, listNames(expiring))
+	}
+}
+
+// remarkMigrated names the tables that get rows from before a migration.
+func (r *rollback) remarkMigrated(pairs []*tablePair) {
+	var migrated []string
+	for _, p := range pairs {
+		if p.positions != nil && p.live.LockedAt.After(p.source.was.LockedAt) {
+			migrated = append(migrated, p.live.FullName())
+		}
+	}
+	if len(migrated) > 0 {
+		r.remarkf("the backup is older than a migration of %s, so %s", listNames(migrated),
+			migrationlock.MissedFill)
 	}
 }
 

@@ -313,7 +313,11 @@ func (d *migrationDiff) write(name string, plan *schemadiff.Plan, more string) e
 	}
 	// kalam migrate ignores hidden files, so it never sees a part of this one.
 	hidden, path := filepath.Join(dir, "."+name), filepath.Join(dir, name)
-	if err := os.WriteFile(hidden, []byte(plan.Script()+more), 0o644); err != nil {
+	header, rest, _ := strings.Cut(plan.Script(), "\n")
+	if number := strings.TrimLeft(migrationNumber.FindString(name), "0"); number != "1" {
+		header += "\n" + schemadiff.NumberPrefix + cmp.Or(number, "0")
+	}
+	if err := os.WriteFile(hidden, []byte(header+"\n"+rest+more), 0o644); err != nil {
 		return err
 	}
 	if err := os.Rename(hidden, path); err != nil {

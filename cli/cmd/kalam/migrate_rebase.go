@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
@@ -92,7 +92,15 @@ func (r *migrationRebase) selectFiles(ctx context.Context, args []string) error 
 }
 
 func (r *migrationRebase) run(ctx context.Context) error {
-	if err := cmp.Or(r.checkFills(), r.replay(ctx, r.released)); err != nil {
+	checkFills := func(f *migrate.File) error {
+		return f.CheckFills(r.released, r.pending[0].FirstNumber())
+	}
+	for _, f := range r.pending {
+		if err := checkFills(f); err != nil && !r.allowDrift {
+			return notWritten("%s", fault.From(err).Message)
+		}
+	}
+	if err := r.replay(ctx, r.released); err != nil {
 		return err
 	}
 	// Files stay as they are up to the first conflict. The rest become one, since only the schema
@@ -101,6 +109,9 @@ func (r *migrationRebase) run(ctx context.Context) error {
 	for ; count < len(r.pending); count++ {
 		f := r.pending[count]
 		if f.IsGenerated() && f.Expectations() == nil && f.Defines() { // release 0.5 wrote it
+			break
+		}
+		if f.IsGenerated() && checkFills(f) != nil { // its new text records that this was accepted
 			break
 		}
 		if err := migrate.Replay(ctx, r.temp, []*migrate.File{f}, false); err != nil && f.IsGenerated() {
@@ -112,6 +123,9 @@ func (r *migrationRebase) run(ctx context.Context) error {
 	kept, replaced := r.pending[:count], r.pending[count:]
 	renames, later, err := r.collect(replaced)
 	if err != nil {
+		return err
+	}
+	if err := r.checkDrops(ctx, kept, replaced); err != nil {
 		return err
 	}
 	plan, err := r.plan(ctx, slices.Concat(r.released, kept), append(renames, r.record.Pending...))
@@ -129,16 +143,25 @@ func (r *migrationRebase) run(ctx context.Context) error {
 	return r.replace(kept, replaced, plan, later)
 }
 
-// checkFills refuses handwritten statements that were written without knowing of another branch's,
-// which change the same values.
-func (r *migrationRebase) checkFills() error {
-	for _, ours := range r.pending {
-		for _, theirs := range r.released {
-			column := ours.ConflictWith(theirs)
-			if column != "" && theirs.Number >= r.pending[0].Number && !r.allowDrift {
-				return notWritten("%s has changed the values of %s, which a statement in %s uses. Delete "+
-					"that if its work is done; otherwise check it, and pass --allow-drift", theirs.Name,
-					column, ours.Name)
+// checkDrops asks about all losses again if a table or namespace that is dropped has changed. Its
+// new columns may have values that the fill does not move.
+func (r *migrationRebase) checkDrops(ctx context.Context, kept, replaced []*migrate.File) error {
+	if len(r.acceptedLosses) == 0 {
+		return nil
+	}
+	if err := r.replay(ctx, slices.Concat(r.released, kept)); err != nil {
+		return err
+	}
+	now, err := schemadiff.Read(ctx, r.temp)
+	if err != nil {
+		return err
+	}
+	for _, f := range replaced {
+		for _, e := range f.Expectations() {
+			if e.IsWhole() && !e.IsNew() && now.Unmet([]schemadiff.Expectation{e}) != nil {
+				r.acceptedLosses = nil
+				fmt.Fprintf(os.Stderr, "warning: %s has changed since %s was written; check that no new "+
+					"values are lost\n", shell.Printable(e.Part), shell.Printable(f.Name))
 			}
 		}
 	}

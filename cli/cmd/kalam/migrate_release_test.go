@@ -451,3 +451,49 @@ func TestKalam_migrate_fills_the_rows_of_a_running_import(t *testing.T) {
 	a.wantRows("SELECT status FROM system.jobs WHERE kind = 'copy'", "completed")
 	a.wantRows("SELECT COUNT(*) FROM app.*.t WHERE cents = 500", "65536")
 }
+
+func TestKalam_migrate_diff_refuses_fills_that_would_mix_up_or_expose_values(t *testing.T) {
+	const other = "CREATE SHARED TABLE l (id INT PRIMARY KEY, p INT);"
+	table := func(columns, access string) string {
+		return "CREATE SHARED TABLE t (id INT PRIMARY KEY, " + columns + ") WITH (ACCESS = '" + access + "');" + other
+	}
+	a := newApp(t, table("p INT", "public"))
+	a.saveFill("UPDATE app.t SET b = (SELECT p + n FROM app.l WHERE l.id = t.id)")
+	a.refusesDiff(table("n INT, b INT", "public"), "the fill names app.t.n,", "--rename", "app.t.p=n")
+	a.saveFill("UPDATE app.t SET b = (SELECT p FROM app.l WHERE l.id = t.id)")
+	a.refusesDiff(table("p INT, b INT", "private"), "closed to some readers")
+	a.diff("open", table("p INT, b INT", "public"))
+}
+
+func TestKalam_migrate_notices_the_other_branch_after_renumbering(t *testing.T) {
+	table := func(columns string) string { return "CREATE TABLE t (id INT PRIMARY KEY, p INT" + columns + ");" }
+	const fill = "UPDATE app.*.t SET p = p * 100"
+	for name, c := range map[string]struct{ ours, ourFill, theirs, theirFill, merged, run, rebase string }{
+		"two fills": {table(", x INT"), fill, table(", y INT"), fill, table(", y INT, x INT"),
+			"has changed the values of app.t.p", "has changed the values of app.t.p"},
+		"a column in a dropped table": {strings.Replace(table(""), " t ", " u ", 1), "INSERT INTO app.*.u (_owner, id, p) " +
+			"SELECT _owner, id, p FROM app.*.t", table(", x INT"), "", strings.Replace(table(", x INT"), " t ", " u ", 1),
+			"table app.t has changed", "table app.t has changed"},
+		"a history in a copied table": {table(", u UUID DEFAULT UUID_V7()"), "", table(") WITH (HISTORY = '1d'"), "",
+			table(", u UUID DEFAULT UUID_V7()) WITH (HISTORY = '1d'"), "app.t.history already exists", "clears its history"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newApp(t, table(""))
+			a.as("ana", "INSERT INTO app.t VALUES (1, 5)")
+			a.saveFill(c.ourFill)
+			merge := a.branch(c.ours, "--allow-drop")
+			a.saveFill(c.theirFill)
+			a.diff("theirs", c.theirs)
+			a.migrate("")
+			merge()
+			if err := os.Rename(a.path("0002_ours.sql"), a.path("0003_ours.sql")); err != nil {
+				t.Fatal(err)
+			}
+			a.save(c.merged)
+			a.migrate(c.run)
+			a.want(1, "", c.rebase, "", "migrate", "rebase", a.path("0003_ours.sql"))
+			a.want(0, "wrote", "", "", "migrate", "rebase", a.path("0003_ours.sql"), "--allow-drift", "--allow-drop")
+			a.migrate("")
+		})
+	}
+}

@@ -23,6 +23,7 @@ type release struct {
 	fill, fillName string   // the statements that have not run on this database, and their file
 	filled         []string // the fingerprints of all statements in fill.sql, and of the migrations
 	skipped        []string // the new migrations whose fills don't run on this database
+	forgets        bool     // a statement has run on it, but is no longer in fill.sql
 }
 
 // readRelease reads the renames and the fill for a change. A migration supplies them if the
@@ -64,6 +65,12 @@ func (s *session) readRelease(from, to *schemadiff.Schema) (next *release, err e
 			next.skipped = append(next.skipped, f.Name)
 		}
 	}
+	// A new migration may have taken the statements.
+	next.forgets = !slices.ContainsFunc(next.filled, func(s string) bool {
+		return strings.HasPrefix(s, "file:") && !slices.Contains(done, s)
+	}) && slices.ContainsFunc(done, func(s string) bool {
+		return !strings.HasPrefix(s, "file:") && !slices.Contains(next.filled, s)
+	})
 	for _, r := range slices.Concat(renames, next.record.Remembered, next.record.Pending) {
 		if !slices.Contains(next.known, r) {
 			next.known = append(next.known, schemadiff.Harmless([]schemadiff.Rename{r}, from, to)...)

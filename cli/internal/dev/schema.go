@@ -57,6 +57,10 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 		return "", err
 	}
 	s.applied = wanted
+	if next.forgets {
+		s.printf("warning: a statement that has run on your rows is no longer in %s, so production "+
+			"will not get it; keep the statements there until kalam migrate diff", migrate.FillFile)
+	}
 	for _, name := range next.skipped {
 		s.printf("warning: the fill of %s has not run on your rows; if they need it, run its "+
 			"statements in the shell, or start again with --reset", shell.Printable(name))

@@ -48,7 +48,7 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 	}
 	for f, s := range eachStep(files, pending, false) {
 		err := cmp.Or(m.checkSyntax(ctx, f, s), m.checkUpgraded(ctx, f, s),
-			m.warnOfDroppedUsers(ctx, f, s))
+			m.checkReleases(ctx, f, s), m.warnOfDroppedUsers(ctx, f, s))
 		if err != nil {
 			return err
 		}
@@ -90,6 +90,25 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 	m.noteUnchecked("names, and the syntax inside procedures, flows and column expressions, were "+
 		"not checked", err)
 	return nil
+}
+
+// checkReleases refuses a step that release 0.5 would get wrong, if a node still runs that. It
+// skips the rows of dropped users, and gives all rows the same id.
+func (m *Migrator) checkReleases(ctx context.Context, f *File, s *step) error {
+	_, target := s.tokens().write()
+	added := s.tokens().after("add").names()
+	if f.format != lockingFormat || !isAllOwners(target) && !(s.verb() == "ALTER" &&
+		added["default"] && (added["uuid_v7"] || added["ulid"] || added["snowflake_id"])) {
+		return nil
+	}
+	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.stats WHERE name = 'upgrade_pending' AND "+
+		"(value = 0 OR (SELECT COUNT(DISTINCT version) FROM system.nodes WHERE state <> 'gone') < 2)")
+	if err != nil || len(res.Rows) > 0 {
+		return err
+	}
+	return refuse("line %d of %s needs release 0.6 on all nodes, or some rows would get wrong "+
+		"values; upgrade them first, or if their builds only differ, run CLUSTER UPGRADE", s.line(),
+		f.Name)
 }
 
 // checkUpgraded refuses a parameter's default as long as the database would. The rehearsal can't

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 )
 
@@ -149,7 +150,7 @@ func asUpdate(sql, namespace string) *update {
 }
 
 // versionColumns are the hidden columns that any UPDATE of a row changes.
-var versionColumns = columnSet{"_updated": true, "_seq": true}
+var versionColumns = columnSet{system.ColUpdated: true, system.ColSeq: true}
 
 func (u *update) reads(columns columnSet) bool {
 	for name := range columns {

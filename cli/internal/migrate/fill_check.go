@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -183,8 +184,43 @@ func (m *Migrator) warnOfDroppedUsers(ctx context.Context, f *File, s *step) err
 	return err
 }
 
-// ConflictWith returns a column that f's handwritten statements use and other's change, or "".
-func (f *File) ConflictWith(other *File) string {
+// FirstNumber returns the number that f was generated with. Its author knew only the lower ones.
+func (f *File) FirstNumber() int64 {
+	for _, text := range f.comments(schemadiff.NumberPrefix) {
+		if number, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return min(number, f.Number)
+		}
+	}
+	return f.Number
+}
+
+// CheckFills refuses handwritten statements of one branch that use values which the files of
+// another have changed. first is the FirstNumber of the branch's first file.
+func (f *File) CheckFills(others []*File, first int64) error {
+	for _, other := range others {
+		if column := f.conflictWith(other); column != "" && other.Number >= first {
+			return refuse("%s has changed the values of %s, which a statement in %s uses. Delete that "+
+				"if its work is done; otherwise check it, and run kalam migrate rebase %[3]s "+
+				"--allow-drift", other.Name, column, f.Name)
+		}
+	}
+	return nil
+}
+
+// checkRenumbered is CheckFills for a file that a merge has moved behind other files.
+func (f *File) checkRenumbered(files []*File) error {
+	start, shift := slices.Index(files, f), f.Number-f.FirstNumber()
+	if shift == 0 || start < 0 {
+		return nil
+	}
+	for start > 0 && files[start-1].Number-files[start-1].FirstNumber() == shift { // the same branch
+		start--
+	}
+	return f.CheckFills(files[:start], files[start].FirstNumber())
+}
+
+// conflictWith returns a column that f's handwritten statements use and other's change, or "".
+func (f *File) conflictWith(other *File) string {
 	for _, theirs := range other.updates() {
 		for _, ours := range f.updates() {
 			for name := range theirs.assigned {

@@ -134,6 +134,13 @@ func (m *Migrator) checkFilled(ctx context.Context, f *File) error {
 	return nil
 }
 
+// isInterimGrant reports whether a generated file changes a table's grants under the lock. Warnings
+// about those describe a state that does not last, and diff has shown the schema's own.
+func (f *File) isInterimGrant(s *step) bool {
+	return f.format == lockingFormat && len(s.held) > 0 && !s.inFill &&
+		(s.verb() == "GRANT" || s.verb() == "REVOKE")
+}
+
 var invalidWarning = regexp.MustCompile(`^(view|procedure|flow) (\S+) (?:\(.*?\) )?is now invalid`)
 
 // repairs reports whether a step after s replaces or drops what a warning calls invalid.

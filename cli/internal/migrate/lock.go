@@ -237,11 +237,11 @@ func (m *Migrator) checkLock(ctx context.Context, f *File, r record) error {
 		f.Name, s.line(), strings.Join(missing, "; ")))
 }
 
-// awaitImports waits before a lock for the imports of user data that have begun. The lock would
-// make them fail halfway.
+// awaitImports waits before a lock for the imports of user data that have begun. The lock
+// would make them fail halfway.
 func (m *Migrator) awaitImports(ctx context.Context, f *File, s *step) error {
-	jobs, err := m.Client.Query(ctx, "SELECT job_id FROM system.jobs WHERE kind IN ('import', 'copy') "+
-		"AND status IN ('queued', 'running', 'retrying')")
+	jobs, err := m.Client.Query(ctx, "SELECT job_id FROM system.jobs "+
+		"WHERE kind IN ('import', 'copy') AND status IN ('queued', 'running', 'retrying')")
 	if err != nil {
 		return err
 	}

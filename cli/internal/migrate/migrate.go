@@ -178,6 +178,10 @@ func (m *Migrator) pending(ctx context.Context, files []*File) (pending []Entry,
 			return nil, e.Problem
 		}
 		if e.Status != statusApplied {
+			if err := e.file.checkRenumbered(files); err != nil && !m.AllowDrift &&
+				e.record.StepsDone == 0 {
+				return nil, err
+			}
 			pending = append(pending, e)
 		}
 	}

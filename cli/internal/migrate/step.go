@@ -246,10 +246,21 @@ func (m *Migrator) send(ctx context.Context, f *File, r record, resent bool) (re
 	switch {
 	case failure.Err == nil:
 		return m.recordSuccess(ctx, f, r, s)
+	case fault.Is(err, fault.Cancelled) && m.rewriteWasKilled(ctx, r): // its request id is used up
+		failure.Err = invalid("%s, so the table has not changed", fault.From(err).Message)
 	case isTemporary(failure.Err):
 		return r, failure // the record keeps the request id for the next run
 	}
 	return r, m.recordFailure(ctx, f, r, s, failure)
+}
+
+// rewriteWasKilled reports whether KILL JOB has undone an ALTER TABLE since r was sent. If the
+// server can't say, the next run finds out.
+func (m *Migrator) rewriteWasKilled(ctx context.Context, r record) bool {
+	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.jobs j, "+historyTable+" h WHERE j.kind = "+
+		"'rewrite' AND j.status = 'cancelled' AND j.finished_at >= h.updated_at AND "+
+		"h.request_id = $1", r.RequestID)
+	return err == nil && len(res.Rows) > 0
 }
 
 // sendUntilAnswered outlasts the server's statement timeout while an earlier copy of the request is
@@ -483,7 +494,7 @@ func (m *Migrator) checkNotRunning(ctx context.Context, r record) error {
 // show prints a step's warnings and rows. A row may hold an API key, which is returned only once.
 func (m *Migrator) show(f *File, s *step, rs *client.Results) {
 	for _, warning := range rs.Warnings {
-		if !f.repairs(s, warning) {
+		if !f.repairs(s, warning) && !f.isInterimGrant(s) {
 			m.warn(f, s, warning)
 		}
 	}

@@ -37,6 +37,11 @@ func (e Expectation) Name() string { return e.Part[strings.LastIndexAny(e.Part, 
 // IsNew reports whether the part does not exist before the migration.
 func (e Expectation) IsNew() bool { return e.Definition == absent }
 
+// IsWhole reports whether the part is all of a table or namespace.
+func (e Expectation) IsWhole() bool {
+	return strings.HasPrefix(e.Part, kindTable+" ") || strings.HasPrefix(e.Part, "contents of ")
+}
+
 // Unmet describes the expectations that s does not meet.
 func (s *Schema) Unmet(expected []Expectation) (list []string) {
 	parts := s.parts()
@@ -154,6 +159,12 @@ func (p *Plan) expectations() (list []Expectation) {
 	maps.Copy(both, from)
 	used, whole := make(map[string]bool), make(map[objectID]bool)
 	for _, s := range p.Steps {
+		if s.copies && p.from.byID[s.id] != nil { // which would be a loss with these options
+			for _, option := range []string{"HISTORY", "DELETED_RETENTION"} {
+				name := partName("option of table", s.id, option)
+				used[name], both[name] = true, part{owner: s.id}
+			}
+		}
 		isGrant := strings.HasPrefix(s.SQL, "GRANT ") || strings.HasPrefix(s.SQL, "REVOKE ")
 		switch {
 		case s.id.kind == kindTable && isGrant:

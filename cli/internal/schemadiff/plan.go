@@ -22,6 +22,7 @@ type Step struct {
 	IsFill bool
 
 	id      objectID
+	copies  bool   // it may copy the rows of the table id
 	heading string // of the part of the migration that it begins
 }
 

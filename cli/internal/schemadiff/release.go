@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
@@ -66,6 +67,7 @@ func CompareWithFill(from, to *Schema, renames []Rename, fill string) (*Plan, er
 	r.Warnings = last.Warnings
 	r.refuseUnsafe(last)
 	r.refuseAmbiguous(fill)
+	r.refuseExposure()
 	locks, middle := r.neededLocks(last), slices.Concat(beforeFill, afterFill)
 	changed := r.changedTables(slices.Concat(r.Steps, middle, last.Steps))
 	switch fillStep := r.fillStep(); {
@@ -208,8 +210,8 @@ func (r *release) refuseUnsafe(last *comparison) {
 // it runs, and another in the new schema.
 func (r *release) refuseAmbiguous(fill string) {
 	refuse := func(path string) {
-		r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill names %s, which is one thing before a rename "+
-			"and another after it; make the rename in a migration of its own", path))
+		r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill names %s, which could mean something else "+
+			"before the rename, when it runs; make the rename in a migration of its own", path))
 	}
 	// A fill that also has the old name of what takes a name's place is written for the old schema.
 	isTaken := func(old, next string) bool { return mentions(fill, next) && !mentions(fill, old) }
@@ -228,7 +230,36 @@ func (r *release) refuseAmbiguous(fill string) {
 				refuse(t.oldID.path() + "." + c.From)
 			} else if r.from.table(t.oldID).has(c.To) && isTaken(c.From, c.To) {
 				refuse(t.oldID.path() + "." + c.To)
+			} else if r.fill != fill && mentions(fill, c.To) && r.isOtherColumn(t, c.From) {
+				refuse(t.oldID.path() + "." + c.To)
 			}
+		}
+	}
+}
+
+// isOtherColumn reports whether another table in the fill has a column of a name.
+func (r *release) isOtherColumn(t *tableChange, name string) bool {
+	return slices.ContainsFunc(slices.Concat(r.from.all(kindTable), r.to.all(kindTable)),
+		func(o *object) bool {
+			return o.id != t.oldID && o.id != t.to.id && mentions(r.fill, o.id.name) && o.table.has(name)
+		})
+}
+
+var writtenTable = regexp.MustCompile(
+	`(?i)\b(?:UPDATE|INSERT|REPLACE)\s+(?:(?:IGNORE|INTO)\s+)*([^\s(]+)`)
+
+// refuseExposure lists the tables that a fill writes while they still have readers whom the switch
+// removes. Those could read values that neither schema shows them.
+func (r *release) refuseExposure() {
+	for _, t := range r.existingTables() {
+		isWritten := slices.ContainsFunc(writtenTable.FindAllStringSubmatch(r.fill, -1),
+			func(m []string) bool { return mentions(m[1], t.oldID.name) })
+		readsOthers := slices.ContainsFunc(r.from.all(kindTable),
+			func(o *object) bool { return o.id != t.oldID && mentions(r.fill, o.id.name) })
+		if isWritten && readsOthers && t.losesReaders() {
+			r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill would copy values into %s before that is "+
+				"closed to some readers; change who may read it in a migration of its own first",
+				t.oldID.path()))
 		}
 	}
 }

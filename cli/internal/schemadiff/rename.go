@@ -103,6 +103,11 @@ func (c *comparison) pairTables(renames []Rename) {
 	used := c.followTables(renames)
 	for _, t := range c.changes {
 		id, paths, renames := t.from.id, []string{t.oldID.path()}, slices.Clone(renames)
+		for _, r := range slices.Backward(renames) { // those that an interrupted run has made
+			if slices.Contains(paths, r.newPath()) && !c.from.Has(r.From) {
+				paths = append(paths, r.From)
+			}
+		}
 		for _, r := range used[t.oldID] {
 			id.name = r.To
 			paths, c.Renamed = append(paths, id.path()), append(c.Renamed, r)

@@ -345,6 +345,7 @@ func TestScript_expectations_are_stable(t *testing.T) {
 -- EXPECTS flow app.w: #c75c7dc295ff
 -- EXPECTS foreign key app.t.t_ibfk_1: #0e605bf57e0e
 -- EXPECTS index app.t.up: (` + "`up`" + `)
+-- EXPECTS option of table app.t.deleted_retention: none
 -- EXPECTS option of table app.t.history: '1d'
 -- EXPECTS policy app.t.p: #c197aeff5e0a
 -- EXPECTS procedure app.f: #405d237d3e59

@@ -94,6 +94,7 @@ func (c *comparison) updateTable(t *tableChange) {
 			c.emit(phaseNamespaces, id, "GRANT SELECT ON "+id.sql()+" TO user")
 		}
 	}
+	first := len(c.phases[p])
 	c.emitAlter(p, id, t.actions, t.losses...)
 	for _, col := range t.required {
 		c.emitAlter(p, id, []string{"MODIFY COLUMN " + col.sql()})
@@ -112,6 +113,9 @@ func (c *comparison) updateTable(t *tableChange) {
 		}
 	}
 	c.emitAlter(p, id, inTable, losses...)
+	if t.copies && first < len(c.phases[p]) {
+		c.phases[p][first].copies = true
+	}
 }
 
 // allRows returns the name that covers the rows of all owners.
