@@ -35,7 +35,8 @@ func BenchmarkMigrationWait(b *testing.B) {
 					var longest time.Duration
 					for b.Loop() {
 						name := fmt.Sprint("c", len(site.schema))
-						site.diff(fmt.Sprintf("ALTER TABLE chat.messages ADD %s INT NOT NULL%s;\n", name, way.column),
+						const table = "CREATE TABLE chat.messages ("
+						site.diff(strings.Replace(site.schema, table, table+name+" INT NOT NULL"+way.column+",", 1),
 							strings.ReplaceAll(way.fill, "NAME", name))
 						longest = max(longest, site.longestEdit(func() { site.kalam("migrate") }))
 					}
@@ -65,10 +66,10 @@ func newChatSite(b *testing.B, rooms int) *chatSite {
 	for room := range rooms {
 		values := make([]string, messagesPerRoom)
 		for i := range values {
-			values[i] = fmt.Sprintf("(%d, 'ana', 'Message %[1]d of room %d is about as long as one that people write.')", i+1, room)
+			values[i] = fmt.Sprintf("(%d, 'Message %[1]d of room %d is about as long as one that people write.')", i+1, room)
 		}
-		testkit.Must(b, s.server.Root(), fmt.Sprintf(`CREATE GROUP 'r%d'; ALTER GROUP 'r%[1]d' ADD MEMBER 'ana';
-			INSERT INTO chat."r%[1]d".messages (id, sender, text) VALUES %s`, room, strings.Join(values, ", ")))
+		testkit.Must(b, s.server.Root(), fmt.Sprintf(`CREATE GROUP 'r%d'; ALTER GROUP 'r%[1]d' ADD MEMBER 'ana' ROLE admin;
+			EXECUTE AS USER 'ana' IN GROUP 'r%[1]d' (INSERT INTO chat.messages (id, text) VALUES %s)`, room, strings.Join(values, ", ")))
 	}
 	return s
 }
@@ -88,8 +89,8 @@ func (s *chatSite) kalam(args ...string) {
 	}
 }
 
-func (s *chatSite) diff(addition, fill string) {
-	s.schema += addition
+func (s *chatSite) diff(schema, fill string) {
+	s.schema = schema
 	s.check(os.WriteFile(filepath.Join(s.dir, "schema.sql"), []byte(s.schema), 0o600))
 	s.check(os.WriteFile(filepath.Join(s.dir, "fill.sql"), []byte(fill), 0o600))
 	s.kalam("migrate", "diff", "next")
