@@ -27,6 +27,8 @@ type Manifest struct {
 	Groups  []GroupPart `json:"groups,omitempty"`
 	// Withheld names the tables that were left out because the requester may not read them.
 	Withheld []string `json:"withheld,omitempty"`
+	// Migrating is set if a migration held a lock, so that rows may be only partly filled.
+	Migrating bool `json:"migrating,omitempty"`
 }
 
 // TableFile is a table in an archive.
@@ -97,6 +99,7 @@ func (o *Owners) write(ctx context.Context, e *Export, to io.Writer) error {
 	m := &Manifest{Version: ArchiveVersion, Release: o.Release, Owner: owner.Shown(), Group: ofGroup,
 		At: o.Now().UTC(), Tables: []TableFile{}, Files: []ContentOf{},
 		Withheld: withheldTables(o.Catalog.Snapshot(), e.Grantee)}
+	m.Migrating = len(o.Catalog.Snapshot().MigrationLocks()) > 0
 	w := ownerdata.NewWriter(to, m.At)
 	err := o.exportStores(ctx, &ownerdata.Export{
 		Owner: owner, WithGroups: withGroups && !ofGroup, Manifest: m, Entry: w.Entry,

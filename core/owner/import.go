@@ -185,7 +185,7 @@ func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {
 			left += "; " + expiry.Notice + ": " + strings.Join(done.Expiring, ", ")
 		}
 		if len(done.Migrated) > 0 {
-			left += "; warning: the export is older than a migration of " +
+			left += "; warning: the export is older than the end of a migration of " +
 				strings.Join(done.Migrated, ", ") + ", so " + migrationlock.MissedFill
 		}
 		w.Say("%d rows in %d tables and %d files%s", done.Rows, done.Tables, done.Files, left+note)

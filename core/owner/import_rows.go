@@ -332,7 +332,8 @@ func (m *tableImport) insert(ctx context.Context) error {
 	if m.t.Retain != 0 && len(m.present) > 0 {
 		m.from.Expiring = append(m.from.Expiring, m.t.FullName())
 	}
-	if m.t.LockedAt.After(manifestOf(m.from.Manifest).At) && slices.Contains(m.present, false) {
+	export := manifestOf(m.from.Manifest)
+	if (export.Migrating || m.t.LockedAt.After(export.At)) && slices.Contains(m.present, false) {
 		m.from.Migrated = append(m.from.Migrated, m.t.FullName())
 	}
 	return m.from.Progress(0, 1, 0)

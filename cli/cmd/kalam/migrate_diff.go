@@ -115,7 +115,7 @@ func (d *migrationDiff) run(ctx context.Context) (err error) {
 	name := fmt.Sprintf("%04d_%s.sql", nextNumber(files), d.name)
 	if len(plan.Changes()) == 0 {
 		fmt.Println("the migrations already match schema.sql; nothing was written")
-	} else if err := d.write(name, plan, ""); err != nil {
+	} else if err := d.write(name, lastName(files), plan, ""); err != nil {
 		return err
 	}
 	if d.fill != "" {
@@ -305,8 +305,16 @@ func (d *migrationDiff) acceptLosses(plan *schemadiff.Plan, renames []schemadiff
 	return notWritten("the migration loses data; to accept that, pass --allow-drop")
 }
 
-// write saves a plan as a migration, followed by more statements.
-func (d *migrationDiff) write(name string, plan *schemadiff.Plan, more string) error {
+// lastName returns the name of the last file, or "".
+func lastName(files []*migrate.File) string {
+	if len(files) == 0 {
+		return ""
+	}
+	return files[len(files)-1].Name
+}
+
+// write saves a plan as the migration after previous, followed by more statements.
+func (d *migrationDiff) write(name, previous string, plan *schemadiff.Plan, more string) error {
 	dir := filepath.Join(d.project, migrationsDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -314,8 +322,8 @@ func (d *migrationDiff) write(name string, plan *schemadiff.Plan, more string) e
 	// kalam migrate ignores hidden files, so it never sees a part of this one.
 	hidden, path := filepath.Join(dir, "."+name), filepath.Join(dir, name)
 	header, rest, _ := strings.Cut(plan.Script(), "\n")
-	if number := strings.TrimLeft(migrationNumber.FindString(name), "0"); number != "1" {
-		header += "\n" + schemadiff.NumberPrefix + cmp.Or(number, "0")
+	if previous != "" {
+		header += "\n" + schemadiff.AfterPrefix + previous
 	}
 	if err := os.WriteFile(hidden, []byte(header+"\n"+rest+more), 0o644); err != nil {
 		return err

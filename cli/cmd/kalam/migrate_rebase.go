@@ -93,7 +93,7 @@ func (r *migrationRebase) selectFiles(ctx context.Context, args []string) error 
 
 func (r *migrationRebase) run(ctx context.Context) error {
 	checkFills := func(f *migrate.File) error {
-		return f.CheckFills(r.released, r.pending[0].FirstNumber())
+		return f.CheckFills(slices.Concat(r.released, r.pending[:slices.Index(r.pending, f)]))
 	}
 	for _, f := range r.pending {
 		if err := checkFills(f); err != nil && !r.allowDrift {
@@ -175,7 +175,8 @@ func (r *migrationRebase) collect(files []*migrate.File) (
 ) {
 	const advice = "Rebase one file at a time: move the later ones out of the folder, and leave " +
 		"their changes out of schema.sql meanwhile"
-	var changed, added []string // by the files so far
+	var changed, added []string    // by the files so far
+	isNew := make(map[string]bool) // for their parts
 	for _, f := range files {
 		fill, rest, err := f.Handwritten()
 		switch {
@@ -189,6 +190,14 @@ func (r *migrationRebase) collect(files []*migrate.File) (
 		}
 		words := sqltext.Words(fill)
 		for _, e := range f.Expectations() {
+			// The rows would get another default, or keep values that were dropped in between.
+			wasNew, seen := isNew[e.Part]
+			isColumn := strings.HasPrefix(e.Part, "column ")
+			if seen && (isColumn && wasNew || e.IsNew() && (isColumn || e.IsWhole())) {
+				return nil, "", notWritten("%s and the conflicting file before it both change %s, and "+
+					"joining them could give rows other values. %s", f.Name, e.Part, advice)
+			}
+			isNew[e.Part] = e.IsNew()
 			if !e.IsNew() && slices.Contains(added, e.Name()) {
 				words = append(words, sqltext.Words(r.fill)...)
 				changed = append(changed, e.Name())
@@ -227,8 +236,10 @@ func (r *migrationRebase) replace(kept, replaced []*migrate.File, plan *schemadi
 		return fmt.Sprintf("%s%0*d%s", f.Name[:at[0]], at[1]-at[0], number-1, f.Name[at[1]:])
 	}
 	var names []string
+	previous := lastName(r.released)
 	for _, f := range kept {
-		names = append(names, renumbered(f))
+		previous = renumbered(f)
+		names = append(names, previous)
 	}
 	name := fmt.Sprintf("%04d_merge.sql", number)
 	if len(replaced) > 0 {
@@ -236,7 +247,7 @@ func (r *migrationRebase) replace(kept, replaced []*migrate.File, plan *schemadi
 	}
 	if len(plan.Changes()) == 0 && later == "" {
 		name = ""
-	} else if err := r.write(name, plan, later); err != nil {
+	} else if err := r.write(name, previous, plan, later); err != nil {
 		return err
 	}
 	for _, f := range replaced {

@@ -301,7 +301,8 @@ func TestKalam_migrate_fills_the_rows_of_dropped_users(t *testing.T) {
 	a.saveFill(splitNames + "; INSERT INTO app.*.log (_owner, name) SELECT _owner, name FROM app.*.people;\n" +
 		"INSERT INTO app.names (name) SELECT name FROM app.*.people")
 	a.diff("split", splitPeople+log, "--allow-drop")
-	a.want(0, "", "does not copy the rows of dropped users", "", "migrate", a.path(""))
+	a.migrate("does not copy the rows of dropped users")
+	a.migrate("", "--allow-data-loss")
 	a.wantRows(allNames)
 	testkit.Must(t, a.server.Root(), "RESTORE USER 'ben'")
 	a.wantRows(allNames, "Ben/Gone")
@@ -431,6 +432,9 @@ func TestKalam_migrate_diff_refuses_fills_that_would_read_other_values(t *testin
 
 	a.saveFill("UPDATE app.*.t SET p = old * 100")
 	a.refusesDiff(table("t", "old INT, q INT, p INT"), "the fill names app.t.p,", "--rename", "app.t.p=old")
+	a.refusesDiff(table("t", "old INT, q INT"), "Move fill.sql aside", "--rename", "app.t.p=old")
+	a.saveFill("UPDATE app.*.t SET q = p; UPDATE app.*.t SET at = _updated")
+	a.refusesDiff(table("t", "p INT, q INT, at TIMESTAMP"), "move it above that")
 	a.saveFill("UPDATE app.*.t SET q = q + 1")
 	a.refusesDiff(table("t", "q INT"), "the fill names app.t.q,", "--rename", "app.t.p=q", "--allow-drop")
 	a.saveFill("INSERT INTO app.*.t (_owner, id) SELECT _owner, id FROM app.*.old")
@@ -496,4 +500,13 @@ func TestKalam_migrate_notices_the_other_branch_after_renumbering(t *testing.T) 
 			a.migrate("")
 		})
 	}
+}
+
+func TestKalam_migrate_rebase_does_not_join_two_defaults(t *testing.T) {
+	table := func(columns string) string { return "CREATE TABLE t (id INT PRIMARY KEY" + columns + ");" }
+	a := newApp(t, table(""))
+	a.diff("ours", table(", x INT, y INT DEFAULT 1"))
+	a.diff("later", table(", x INT, y INT DEFAULT 0"))
+	writeFile(t, a.path("0002_theirs.sql"), "ALTER TABLE app.t ADD x INT")
+	a.want(1, "", "could give rows other values", "", "migrate", "rebase", a.path("0002_ours.sql"), a.path("0003_later.sql"))
 }

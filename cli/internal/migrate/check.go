@@ -48,7 +48,7 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 	}
 	for f, s := range eachStep(files, pending, false) {
 		err := cmp.Or(m.checkSyntax(ctx, f, s), m.checkUpgraded(ctx, f, s),
-			m.checkReleases(ctx, f, s), m.warnOfDroppedUsers(ctx, f, s))
+			m.checkReleases(ctx, f, s), m.checkDroppedUsers(ctx, f, s))
 		if err != nil {
 			return err
 		}

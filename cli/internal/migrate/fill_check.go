@@ -4,7 +4,6 @@ import (
 	"context"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -114,6 +113,63 @@ func (f *File) checkRounding() error {
 	return nil
 }
 
+// checkTimes refuses an UPDATE that reads when rows have changed, after another has changed them.
+func (f *File) checkTimes() error {
+	var updated []tableName
+	for _, s := range f.steps {
+		u := asUpdate(s.statements[0].Text, s.namespace)
+		if u == nil || f.format != lockingFormat {
+			continue
+		}
+		if u.reads(versionColumns) && slices.Contains(updated, u.table) {
+			return invalid("line %d of %s reads when the rows were last changed, which an earlier UPDATE "+
+				"overwrites; move it above that", s.line(), f.Name)
+		}
+		updated = append(updated, u.table)
+	}
+	return nil
+}
+
+// checkExposure refuses a fill that copies values into a table which loses readers in the switch.
+// Until then, they could read values that neither schema shows them.
+func (f *File) checkExposure() error {
+	for i, s := range f.steps {
+		verb, path := s.tokens().write()
+		table := nameOf(path, s.namespace)
+		isOther := func(other tableName) bool { return other != table }
+		if verb != "" && verb != "delete" && s.inFill && slices.ContainsFunc(s.tables(), isOther) &&
+			slices.ContainsFunc(f.steps[i:], func(later step) bool { return f.hides(&later, table) }) {
+			return invalid("line %d of %s would copy values into %s before that is closed to some "+
+				"readers; change who may read it in a migration of its own first", s.line(), f.Name, table)
+		}
+	}
+	return nil
+}
+
+// hides reports whether a step may take the right to read a table from somebody.
+func (f *File) hides(s *step, table tableName) bool {
+	t := s.tokens()
+	if t.is(0, "revoke") && t.is(1, "select") {
+		target := t.after("on")
+		return nameOf(target.path(), s.namespace) == table
+	}
+	target := t.after("table")
+	name := nameOf(target.path(), s.namespace)
+	if !t.is(0, "alter") || name != table &&
+		!slices.Contains(f.Renames(), schemadiff.Rename{From: table.String(), To: name.name}) {
+		return false
+	}
+	for i := range t {
+		unset := schemadiff.ParseExpectation(
+			"option of table " + table.String() + "." + t[i].Value + ": none")
+		if t.is(i, "access", "readers") && t.is(i+1, "=") && !t.is(i+2, "'public'") &&
+			!slices.Contains(f.Expectations(), unset) {
+			return true
+		}
+	}
+	return false
+}
+
 // checkReachesAll refuses a write that would reach only the caller's rows.
 func checkReachesAll(ctx context.Context, c *client.Client, f *File, s *step) error {
 	verb, path := tokenize(s.statements[0].Text).write()
@@ -169,77 +225,22 @@ func (m *Migrator) checkSideEffects(ctx context.Context, c *client.Client, f *Fi
 	return nil
 }
 
-// warnOfDroppedUsers warns if a step copies all owners' rows into one table, as long as there are
+// checkDroppedUsers objects if a step copies all owners' rows into one table, as long as there are
 // dropped users. Only a write for all owners includes their rows.
-func (m *Migrator) warnOfDroppedUsers(ctx context.Context, f *File, s *step) error {
+func (m *Migrator) checkDroppedUsers(ctx context.Context, f *File, s *step) error {
 	_, target := s.tokens().write()
 	if !s.copiesRows() || isAllOwners(target) || !allOwners.MatchString(s.statements[0].Text) {
 		return nil
 	}
 	res, err := m.Client.Query(ctx, "SELECT 1 FROM system.users WHERE deleted_at IS NOT NULL LIMIT 1")
-	if err == nil && len(res.Rows) > 0 {
-		m.warn(f, s, "the statement does not copy the rows of dropped users; keep the old table, or "+
-			"first RESTORE those whose rows you need")
+	if err != nil || len(res.Rows) == 0 {
+		return err
 	}
-	return err
-}
-
-// FirstNumber returns the number that f was generated with. Its author knew only the lower ones.
-func (f *File) FirstNumber() int64 {
-	for _, text := range f.comments(schemadiff.NumberPrefix) {
-		if number, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return min(number, f.Number)
-		}
+	const problem = "the statement does not copy the rows of dropped users"
+	if f.Losses() != nil && !m.AllowDataLoss {
+		return refuse("%s:%d: %s, and the file loses data; first RESTORE those whose rows you need, "+
+			"and pass --allow-data-loss", f.Name, s.line(), problem)
 	}
-	return f.Number
-}
-
-// CheckFills refuses handwritten statements of one branch that use values which the files of
-// another have changed. first is the FirstNumber of the branch's first file.
-func (f *File) CheckFills(others []*File, first int64) error {
-	for _, other := range others {
-		if column := f.conflictWith(other); column != "" && other.Number >= first {
-			return refuse("%s has changed the values of %s, which a statement in %s uses. Delete that "+
-				"if its work is done; otherwise check it, and run kalam migrate rebase %[3]s "+
-				"--allow-drift", other.Name, column, f.Name)
-		}
-	}
+	m.warn(f, s, problem)
 	return nil
-}
-
-// checkRenumbered is CheckFills for a file that a merge has moved behind other files.
-func (f *File) checkRenumbered(files []*File) error {
-	start, shift := slices.Index(files, f), f.Number-f.FirstNumber()
-	if shift == 0 || start < 0 {
-		return nil
-	}
-	for start > 0 && files[start-1].Number-files[start-1].FirstNumber() == shift { // the same branch
-		start--
-	}
-	return f.CheckFills(files[:start], files[start].FirstNumber())
-}
-
-// conflictWith returns a column that f's handwritten statements use and other's change, or "".
-func (f *File) conflictWith(other *File) string {
-	for _, theirs := range other.updates() {
-		for _, ours := range f.updates() {
-			for name := range theirs.assigned {
-				if ours.table == theirs.table && (ours.assigned[name] || ours.sources[name]) {
-					return ours.table.String() + "." + name
-				}
-			}
-		}
-	}
-	return ""
-}
-
-func (f *File) updates() (list []*update) {
-	for _, s := range f.steps {
-		for _, st := range s.statements {
-			if u := asUpdate(st.Text, s.namespace); u != nil {
-				list = append(list, u)
-			}
-		}
-	}
-	return list
 }

@@ -126,7 +126,7 @@ func (f *File) planLocks() error {
 			f.prepareLock(i)
 		}
 	}
-	return cmp.Or(f.checkRepeatable(), f.checkRounding())
+	return cmp.Or(f.checkRepeatable(), f.checkRounding(), f.checkTimes(), f.checkExposure())
 }
 
 // prepareLock derives the steps that belong to the one which takes a lock.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -178,8 +179,8 @@ func (m *Migrator) pending(ctx context.Context, files []*File) (pending []Entry,
 			return nil, e.Problem
 		}
 		if e.Status != statusApplied {
-			if err := e.file.checkRenumbered(files); err != nil && !m.AllowDrift &&
-				e.record.StepsDone == 0 {
+			err := e.file.CheckFills(files[:slices.Index(files, e.file)])
+			if err != nil && !m.AllowDrift && e.record.StepsDone == 0 {
 				return nil, err
 			}
 			pending = append(pending, e)

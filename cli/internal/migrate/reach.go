@@ -143,6 +143,9 @@ func (a *reachAnalysis) addFile(f *File, done int) {
 }
 
 func nameOf(path []string, namespace string) tableName {
+	if len(path) == 0 {
+		return tableName{}
+	}
 	if len(path) > 1 {
 		namespace = path[0]
 	}

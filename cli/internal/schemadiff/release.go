@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
@@ -67,7 +66,6 @@ func CompareWithFill(from, to *Schema, renames []Rename, fill string) (*Plan, er
 	r.Warnings = last.Warnings
 	r.refuseUnsafe(last)
 	r.refuseAmbiguous(fill)
-	r.refuseExposure()
 	locks, middle := r.neededLocks(last), slices.Concat(beforeFill, afterFill)
 	changed := r.changedTables(slices.Concat(r.Steps, middle, last.Steps))
 	switch fillStep := r.fillStep(); {
@@ -211,7 +209,8 @@ func (r *release) refuseUnsafe(last *comparison) {
 func (r *release) refuseAmbiguous(fill string) {
 	refuse := func(path string) {
 		r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill names %s, which could mean something else "+
-			"before the rename, when it runs; make the rename in a migration of its own", path))
+			"before the rename, when it runs. Move fill.sql aside, make the rename in a migration of its "+
+			"own, and then put it back for the next one", path))
 	}
 	// A fill that also has the old name of what takes a name's place is written for the old schema.
 	isTaken := func(old, next string) bool { return mentions(fill, next) && !mentions(fill, old) }
@@ -226,11 +225,12 @@ func (r *release) refuseAmbiguous(fill string) {
 			refuse(t.to.id.path())
 		}
 		for _, c := range t.renames {
-			if t.to.has(c.From) && mentions(fill, c.From) {
+			isReplaced := r.fill != fill && mentions(fill, c.To) && !r.from.table(t.oldID).has(c.To)
+			switch {
+			case t.to.has(c.From) && mentions(fill, c.From):
 				refuse(t.oldID.path() + "." + c.From)
-			} else if r.from.table(t.oldID).has(c.To) && isTaken(c.From, c.To) {
-				refuse(t.oldID.path() + "." + c.To)
-			} else if r.fill != fill && mentions(fill, c.To) && r.isOtherColumn(t, c.From) {
+			case r.from.table(t.oldID).has(c.To) && isTaken(c.From, c.To),
+				isReplaced && (mentions(fill, c.From) || r.isOtherColumn(t, c.From)):
 				refuse(t.oldID.path() + "." + c.To)
 			}
 		}
@@ -243,25 +243,6 @@ func (r *release) isOtherColumn(t *tableChange, name string) bool {
 		func(o *object) bool {
 			return o.id != t.oldID && o.id != t.to.id && mentions(r.fill, o.id.name) && o.table.has(name)
 		})
-}
-
-var writtenTable = regexp.MustCompile(
-	`(?i)\b(?:UPDATE|INSERT|REPLACE)\s+(?:(?:IGNORE|INTO)\s+)*([^\s(]+)`)
-
-// refuseExposure lists the tables that a fill writes while they still have readers whom the switch
-// removes. Those could read values that neither schema shows them.
-func (r *release) refuseExposure() {
-	for _, t := range r.existingTables() {
-		isWritten := slices.ContainsFunc(writtenTable.FindAllStringSubmatch(r.fill, -1),
-			func(m []string) bool { return mentions(m[1], t.oldID.name) })
-		readsOthers := slices.ContainsFunc(r.from.all(kindTable),
-			func(o *object) bool { return o.id != t.oldID && mentions(r.fill, o.id.name) })
-		if isWritten && readsOthers && t.losesReaders() {
-			r.Unsafe = append(r.Unsafe, fmt.Sprintf("the fill would copy values into %s before that is "+
-				"closed to some readers; change who may read it in a migration of its own first",
-				t.oldID.path()))
-		}
-	}
 }
 
 // isReferenced reports whether a foreign key refers to a column.

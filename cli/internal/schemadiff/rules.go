@@ -68,14 +68,6 @@ func (t *tableChange) grantSQL(id objectID, allow, forColumns bool, actions ...s
 	return statements
 }
 
-// losesReaders reports whether somebody who may read the old table may not read the new one.
-func (t *tableChange) losesReaders() bool {
-	from, to := t.from.options, t.to.options
-	return from["READERS"] != "" && from["READERS"] != to["READERS"] ||
-		from["ACCESS"] != "" && from["ACCESS"] != to["ACCESS"] && to["ACCESS"] != "'public'" ||
-		t.grantSQL(t.oldID, false, false, "SELECT") != nil
-}
-
 // writeRules returns the statements that change who may write which rows.
 func (t *tableChange) writeRules() (list []string) {
 	id, from, to := t.to.id, t.from.policies, t.to.policies

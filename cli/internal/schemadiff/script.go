@@ -13,7 +13,7 @@ const (
 	HeaderStart   = "-- Generated from schema.sql by kalam migrate diff"
 	Header        = HeaderStart + ", in format 2."
 	ExpectsPrefix = "-- EXPECTS "
-	NumberPrefix  = "-- WRITTEN AS NUMBER "
+	AfterPrefix   = "-- WRITTEN AFTER "
 	LossPrefix    = "-- LOSES DATA: "
 	NotePrefix    = "-- NOTE: "
 	UndoPrefix    = "-- UNDO: "

@@ -43,7 +43,7 @@ const (
 	// MaxAge is the time after which a lock counts as left behind, unless Option is set again.
 	MaxAge = time.Minute
 	// MissedFill ends the warning about rows that return from before a table's last lock.
-	MissedFill = "these rows lack any values that the migration has filled in or converted; check them"
+	MissedFill = "if the migration has filled in or converted values, these rows lack them"
 
 	defaultWait = 10 * time.Second
 )

@@ -241,8 +241,10 @@ var cases = map[string]func(*app){
 			}
 		}
 		a.run("ALTER TABLE people SET (HISTORY = '1d')")
+		a.lock("teams") // which is not locked again before the import
 		export := testkit.Must(a, a.root, "EXPORT USER DATA FOR 'ana'").Strings()[0]
 		await(export[1])
+		a.lock("")
 		load := func() string {
 			return testkit.Must(a, a.root, "IMPORT USER DATA FROM '"+export[0]+"' AS 'ana'").Strings()[0][0]
 		}
@@ -256,7 +258,7 @@ var cases = map[string]func(*app){
 		a.lock("")
 		wantText(fmt.Sprint(testkit.Must(a, a.ana, "UNDO CHANGES LABEL 'gone'").Warnings), migrationlock.MissedFill)
 		testkit.Must(a, a.ana, "DELETE FROM people; DELETE FROM teams")
-		wantText(await(load()), "older than a migration of app.people")
+		wantText(await(load()), "older than the end of a migration of app.teams, app.people")
 
 		testkit.Must(a, a.ana, "DELETE FROM people; DELETE FROM teams")
 		a.lock("teams")
