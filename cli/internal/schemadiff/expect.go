@@ -165,9 +165,8 @@ func (p *Plan) expectations() (list []Expectation) {
 				used[name], both[name] = true, part{owner: s.id}
 			}
 		}
-		isGrant := strings.HasPrefix(s.SQL, "GRANT ") || strings.HasPrefix(s.SQL, "REVOKE ")
 		switch {
-		case s.id.kind == kindTable && isGrant:
+		case s.id.kind == kindTable && isGrant(s.SQL):
 			used[partName("grants of table", s.id, "")] = true
 			if privileges, _, _ := strings.Cut(s.SQL, " ON "); !strings.Contains(privileges, "(") {
 				used[partName("column grants of", s.id, "")] = true

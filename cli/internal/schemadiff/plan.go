@@ -108,8 +108,8 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client) error {
 				fault.Excerpt(strings.Join(strings.Fields(s.SQL), " "), 120)))
 		}
 		for _, warning := range results.Warnings {
-			// Later steps repair these, and Load has reported what is invalid in the result.
-			if !strings.Contains(warning, " is now invalid: ") {
+			// These are about a state between two steps. Load has reported those of the result.
+			if !strings.Contains(warning, " is now invalid: ") && !isGrant(s.SQL) {
 				p.Warnings = append(p.Warnings, warning)
 			}
 		}

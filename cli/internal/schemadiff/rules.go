@@ -68,6 +68,10 @@ func (t *tableChange) grantSQL(id objectID, allow, forColumns bool, actions ...s
 	return statements
 }
 
+func isGrant(sql string) bool {
+	return strings.HasPrefix(sql, "GRANT ") || strings.HasPrefix(sql, "REVOKE ")
+}
+
 // writeRules returns the statements that change who may write which rows.
 func (t *tableChange) writeRules() (list []string) {
 	id, from, to := t.to.id, t.from.policies, t.to.policies

@@ -508,8 +508,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     }
     await db.call("app.open_wallet");
     assert.equal(await credits(), 95);
-    call.use("add_note", ["A failure after a tool call is not free"], 480_000);
-    (await provider.nextCall()).refuse();
+    call.use("add_note", ["A failure after a tool call is not free"], 480_000); // the daily limit refuses the next request
     await until(async () => (await credits()) === 3, "the charge");
     await db.query("DELETE FROM turns");
     for (const way of ways) await assert.rejects(way("One more"), /needs 5 credits/);
