@@ -4,6 +4,7 @@
 package outbound
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/netip"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
+	"github.com/kalamdb/kalamdb-go/internal/transport/rawsocket"
 )
 
 // maxHeaderBytes limits the headers of a response.
@@ -101,7 +103,11 @@ func newPool(named bool) *http.Transport {
 		}
 		return err
 	}}
-	return &http.Transport{DialContext: drill.Guard(dialer), TLSHandshakeTimeout: time.Minute,
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := drill.Guard(dialer)(ctx, network, address)
+		return rawsocket.Wrap(c), err
+	}
+	return &http.Transport{DialContext: dial, TLSHandshakeTimeout: time.Minute,
 		MaxIdleConns: 256, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
 		MaxResponseHeaderBytes: maxHeaderBytes, ForceAttemptHTTP2: true,
 		// Without pings, all calls would keep using a dead HTTP/2 connection.

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/transport/rawsocket"
 )
 
 const (
@@ -34,6 +36,7 @@ var ErrSilent = errors.New("the connection went silent")
 // while this process is the one that is paused.
 type Conn struct {
 	net.Conn
+	raw   net.Conn // the same socket, for reads and writes
 	limit time.Duration
 
 	reading  atomic.Bool
@@ -50,7 +53,7 @@ type Conn struct {
 
 // Watch returns a connection that closes socket once it has been silent for limit.
 func Watch(socket net.Conn, limit time.Duration) *Conn {
-	c := &Conn{Conn: socket, limit: limit}
+	c := &Conn{Conn: socket, raw: rawsocket.Wrap(socket), limit: limit}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.timer = time.AfterFunc(checkInterval, c.check)
@@ -75,7 +78,7 @@ func (c *Conn) Silent() bool {
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	c.reading.Store(true)
-	n, err := c.Conn.Read(p)
+	n, err := c.raw.Read(p)
 	if n > 0 {
 		c.received.Store(true)
 	}
@@ -85,7 +88,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
+	n, err := c.raw.Write(p)
 	return n, c.explain(err)
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/transport/rawsocket"
 )
 
 // The bounds of the number of spare connections.
@@ -84,7 +85,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 	}
 	now := time.Now()
-	c := &Conn{Conn: raw, listener: l, peer: raw.RemoteAddr().String(), opened: now, lastUsed: now}
+	c := &Conn{Conn: rawsocket.Wrap(raw), listener: l, peer: raw.RemoteAddr().String(), opened: now,
+		lastUsed: now}
 	c.holder.address = clientAddress(c.peer)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/transport/rawsocket"
 )
 
 // conn is a client's connection. Fields without a note belong to its goroutine.
@@ -68,7 +69,7 @@ type conn struct {
 }
 
 func newConn(ctx context.Context, s *Server, socket net.Conn) *conn {
-	socket = newDirectSocket(socket)
+	socket = rawsocket.Wrap(socket)
 	c := &conn{server: s, socket: socket, opened: time.Now(), host: socket.RemoteAddr().String()}
 	if peer, err := netip.ParseAddrPort(c.host); err == nil {
 		c.host, c.loopback = peer.Addr().Unmap().String(), peer.Addr().Unmap().IsLoopback()
