@@ -17,7 +17,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -36,13 +35,9 @@ const (
 	exitUsage = 2
 )
 
-// gcPercent is GOGC unless that is set. Most of the heap are caches of the store, which
-// have no pointers to follow: half the garbage costs a percent of the processor.
-const gcPercent = 50
-
 func main() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
+		paceCollector(0)
 	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
