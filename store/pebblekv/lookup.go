@@ -14,7 +14,7 @@ const (
 	maxLookupBytes = 512
 	// cacheBytesPerSlot limits the cached lookups to about an eighth of the block cache's size.
 	cacheBytesPerSlot = 8 * maxLookupBytes
-	maxLookupSlots    = 1 << 20
+	maxLookupSlots    = 1 << 19 // 12 MiB, which every garbage collection scans
 	// slotsPerSet is the number of slots that can hold a given key's value.
 	slotsPerSet = 4
 	// missesPerSlot is how many reads of missing keys reserve one slot. Most such keys are about to

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -129,6 +130,7 @@ func Open(dir string, o Options) (*Engine, error) {
 		LBaseMaxBytes:               64 << 20,
 		MaxOpenFiles:                1000,
 		MaxManifestFileSize:         1, // it is begun anew when half of it is of the past; see Rewrite
+		CompactionConcurrencyRange:  compactionRange,
 		Logger:                      logger{o.Log},
 		EventListener: &pebble.EventListener{
 			// The default ends the process; the read that met it reports it too.
@@ -160,6 +162,9 @@ func Open(dir string, o Options) (*Engine, error) {
 	}
 	return e, nil
 }
+
+// compactionRange lets Pebble use up to half of the cores, which it does only when it falls behind.
+func compactionRange() (least, most int) { return 1, min(max(runtime.GOMAXPROCS(0)/2, 1), 8) }
 
 // Work implements store.Meter.
 func (e *Engine) Work() store.Work {
