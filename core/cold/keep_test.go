@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/rowuse"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -33,7 +34,7 @@ func (b *bench) autoFlush(rows, owners, waiting int) {
 	if waiting > 0 {
 		want += fmt.Sprintf("; %d users were skipped until they have more rows", waiting)
 	}
-	if err != nil || r.Message != want {
+	if message, _, _ := strings.Cut(r.Message, "; rows stay hot until"); err != nil || message != want {
 		b.T.Fatalf("got %+v, %v; want %q", r, err, want)
 	}
 }
@@ -80,6 +81,55 @@ func TestFlush_KeepsNewestRows(t *testing.T) {
 	b.autoFlush(1000, 1, 0)
 }
 
+// watch lets a time pass with a flush every 6 hours, and checks what the last one moves.
+func (b *bench) watch(move func(time.Duration), d time.Duration, rows, owners int) {
+	b.T.Helper()
+	const step = 6 * time.Hour
+	for ; d > step; d -= step {
+		move(step)
+		b.autoFlush(0, 0, 0)
+	}
+	move(step)
+	b.autoFlush(rows, owners, 0)
+}
+
+func TestFlush_TakesOnlyIdleRows(t *testing.T) {
+	t.Parallel()
+	const day, period = 24 * time.Hour, 90 * time.Hour // an eighth of MaxAge
+	now, move := enginetest.Clock(time.Now())
+	b := open(t, t.TempDir(), engine.Options{Now: now, Shards: 1, Flush: flush.Policy{KeepRows: -1, IdleTime: -1}})
+	b.Chat()
+	b.Fill(alice, 0, 1000)
+	b.Fill(bob, 0, 1200)
+	move(day)
+	b.Fill(alice, 1000, 1200)
+	b.autoFlush(0, 0, 0)
+	b.watch(move, period, 0, 0) // all rows are young
+
+	for i := range 40 * rowuse.SampleEvery {
+		b.Run(alice, fmt.Sprintf("SELECT content FROM chat.messages WHERE conversation = 1 AND id = %d", i))
+		b.Run(bob, fmt.Sprintf("SELECT content FROM chat.messages WHERE conversation = 1 AND id > %d LIMIT 5", i))
+	}
+	b.Close()
+	b.Open()
+	b.watch(move, period, 1000, 1) // those of alice's second day, which nobody has read
+
+	move(8 * day) // a node that was away does not know what was read
+	b.autoFlush(0, 0, 0)
+	b.watch(move, period, 2000, 2)
+
+	b.Run(root, "CREATE STORAGE far TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	b.Run(root, "ALTER TABLE chat.messages SET (STORAGE = 'far')")
+	b.Fill(bob, 1200, 1000)
+	move(time.Minute)
+	b.autoFlush(0, 0, 0)
+	b.watch(move, day, 1000, 1)
+
+	b.Fill(bob, 2200, 1000)
+	b.Run(root, "ALTER TABLE chat.messages SET (FLUSH_POLICY = 'keep:200')")
+	b.autoFlush(1000, 1, 0)
+}
+
 func TestFlush_KeepsNothingByDefaultWithOwnOptions(t *testing.T) {
 	t.Parallel()
 	for _, option := range []string{"FLUSH_POLICY = 'rows:5000'", "FLUSH_POLICY = 'keep:0'", "USE_USER_STORAGE = TRUE"} {
@@ -96,7 +146,7 @@ func TestFlush_KeepsNothingByDefaultInOldDatabases(t *testing.T) {
 	b := open(t, t.TempDir(), engine.Options{})
 	b.Chat()
 	b.Close()
-	b = open(t, b.Dir, engine.Options{Flush: flush.Policy{KeepRows: -1, MinRows: 1}})
+	b = open(t, b.Dir, engine.Options{Flush: flush.Policy{KeepRows: -1, IdleTime: -1, MinRows: 1}})
 	b.Fill(alice, 0, 5)
 	b.autoFlush(5, 1, 0)
 }

@@ -80,7 +80,10 @@ func (e *Engine) openCold(context.Context) error {
 
 // openFlushes opens the jobs that move rows to the cold tier, compact them and remove old ones.
 func (e *Engine) openFlushes(ctx context.Context) error {
-	if err := e.resolveKeepRows(ctx); err != nil {
+	if err := e.resolveFlushDefaults(ctx); err != nil {
+		return err
+	}
+	if err := e.trackRowUse(); err != nil {
 		return err
 	}
 	policy := e.flushPolicy()
@@ -88,6 +91,9 @@ func (e *Engine) openFlushes(ctx context.Context) error {
 	flusher := &flush.Flusher{
 		DB: e.db, Catalog: e.catalog, Tier: e.cold, Held: e.held, Parts: e.shardWork,
 		Wiring: wiring.Flush{Machine: e.machine}, Policy: policy, Now: e.opts.Now,
+	}
+	if e.disk != nil {
+		flusher.Wiring.Disk = e.disk
 	}
 	e.retention = &retention.Keeper{
 		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,

@@ -4,63 +4,121 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/cold"
+	"github.com/kalamdb/kalamdb-go/core/flush"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// newDatabaseKeepRows is the default of flush.keep_rows in a new database.
-const newDatabaseKeepRows = 200
+// The defaults of flush.keep_rows and flush.idle_time in a new database.
+const (
+	newDatabaseKeepRows = 200
+	newDatabaseIdleTime = 7 * 24 * time.Hour
+)
 
-// resolveKeepRows replaces a negative flush.Policy.KeepRows by the database's default, also in
-// system.settings.
-func (e *Engine) resolveKeepRows(ctx context.Context) error {
-	if e.opts.Flush.KeepRows == 0 {
+// resolveFlushDefaults replaces the negative fields of the flush policy by the database's defaults,
+// also in system.settings.
+func (e *Engine) resolveFlushDefaults(ctx context.Context) error {
+	p := &e.opts.Flush
+	if *p == (flush.Policy{}) {
 		return nil
 	}
-	var rows int
+	var rows, seconds int
 	err := system.Retry(ctx, func() (err error) {
-		rows, err = e.defaultKeepRows(ctx)
+		if rows, err = e.flushDefault(ctx, "keep_rows", newDatabaseKeepRows); err != nil {
+			return err
+		}
+		if upgrade.Release06.IsStored(e.db) {
+			seconds, err = e.flushDefault(ctx, "idle_seconds", int(newDatabaseIdleTime.Seconds()))
+		}
 		return err
 	})
-	if err != nil || e.opts.Flush.KeepRows > 0 {
-		return err
+	if p.KeepRows < 0 {
+		p.KeepRows = rows
 	}
-	e.opts.Flush.KeepRows = rows
-	if settings := e.opts.Settings; settings != nil {
-		e.opts.Settings = func() [][]value.Value { return withKeepRows(settings(), rows) }
+	if p.IdleTime < 0 {
+		p.IdleTime = time.Duration(seconds) * time.Second
 	}
-	return nil
+	e.showSetting("flush.keep_rows", strconv.Itoa(p.KeepRows))
+	e.showSetting("flush.idle_time", p.IdleTime.String())
+	return err
 }
 
-func withKeepRows(settings [][]value.Value, rows int) [][]value.Value {
-	settings = slices.Clone(settings)
-	for i, s := range settings {
-		if s[0].Str() == "flush.keep_rows" {
-			settings[i] = slices.Clone(s)
-			settings[i][1] = value.NewText(strconv.Itoa(rows))
+// showSetting replaces a setting's value in system.settings.
+func (e *Engine) showSetting(name, text string) {
+	configured := e.opts.Settings
+	if configured == nil {
+		return
+	}
+	e.opts.Settings = func() [][]value.Value {
+		settings := slices.Clone(configured())
+		for i, s := range settings {
+			if s[0].Str() == name {
+				settings[i] = slices.Clone(s)
+				settings[i][1] = value.NewText(text)
+			}
 		}
+		return settings
 	}
-	return settings
 }
 
-// defaultKeepRows returns the database's default, and stores one if it has never had a table. The
-// default is in the system shard, so a node that joins an old cluster does not count as new.
-func (e *Engine) defaultKeepRows(ctx context.Context) (rows int, err error) {
-	const name = "keep_rows"
+// flushDefault returns a default of the database, or 0. It stores one if the database has never had
+// a table. The default is in the system shard, so a node that joins an old cluster does not count
+// as new.
+func (e *Engine) flushDefault(ctx context.Context, name string, ifNew int) (n int, err error) {
 	counters := catalog.KeptByName("counters")
 	v := e.db.View()
 	defer v.Release()
-	if seq, err := counters.Get(e.db, v, name, &rows); err != nil || seq != 0 {
-		return rows, err
+	if seq, err := counters.Get(e.db, v, name, &n); err != nil || seq != 0 {
+		return n, err
 	}
 	if next, _, err := catalog.NextTableID(e.db, v); err != nil || next != catalog.FirstTableID {
 		return 0, err
 	}
-	return newDatabaseKeepRows, e.tables.Put(ctx, counters, name, newDatabaseKeepRows, 0)
+	return ifNew, e.tables.Put(ctx, counters, name, ifNew, 0)
+}
+
+// trackRowUse records the reads of rows if flushes go by them. It saves them every hour and at the
+// end, in the format of docs/format/shard.md.
+func (e *Engine) trackRowUse() error {
+	idleTime, reads, key := e.opts.Flush.IdleTime, e.cold.RowUse(), []byte("reads")
+	if idleTime == 0 {
+		return nil
+	}
+	node, err := e.db.CreatePartition(keyspace.Node)
+	if err != nil {
+		return err
+	}
+	v := e.db.View()
+	defer v.Release()
+	stored, _, err := v.Get(node, key)
+	if err != nil {
+		return err
+	}
+	reads.Start(stored, e.opts.Now)
+	e.loops = append(e.loops, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			_ = retry.Sleep(ctx, time.Hour) // at the end, save once more
+			encoded := reads.Encode(e.opts.Now().Add(-idleTime))
+			if encoded == nil {
+				continue
+			}
+			var b store.Batch
+			b.Put(node, key, encoded)
+			if err := e.db.Commit(&b, false); err != nil {
+				e.opts.Logger.Warn("could not save which rows are in use", "error", err)
+			}
+		}
+	})
+	return nil
 }
 
 // storageOfJob implements job.Options.StorageOf.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -22,6 +23,10 @@ type checkpoint struct {
 	Rule   rule      `json:"rule"`
 	Seq    clock.Seq `json:"seq"`              // the writes up to here were examined
 	Oldest clock.Seq `json:"oldest,omitempty"` // of the rows that wait for MaxAge; 0 for none
+
+	// Only a flush of idle rows sets these, and leaves Seq at 0.
+	Time    time.Time     `json:"time,omitzero"`
+	Watched time.Duration `json:"watched,omitempty"` // since the last scan
 }
 
 func (c *checkpoint) addWaiting(seq clock.Seq) { c.Oldest = min(cmp.Or(c.Oldest, seq), seq) }

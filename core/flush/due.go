@@ -23,6 +23,8 @@ import (
 //
 // Rows count as old from seven eighths of MaxAge on. So after a scan, nothing reaches MaxAge for an
 // eighth of it. Kept rows never wait, and cause no scan.
+//
+// A flush that takes only idle rows works differently; see idle.go.
 
 // shardFlush is a flush of one table in one shard.
 type shardFlush struct {
@@ -43,6 +45,9 @@ type shardFlush struct {
 }
 
 func (f *shardFlush) run(ctx context.Context) error {
+	if f.rule.IdleTime > 0 {
+		return f.flushIdle(ctx)
+	}
 	since, total, err := f.begin()
 	switch {
 	case err != nil:
@@ -99,7 +104,7 @@ func (f *shardFlush) applied(v *store.View) (clock.Seq, error) {
 func (f *shardFlush) flushAll(ctx context.Context) error {
 	for lo, hi := row.RowSpace(); hi != nil; {
 		v := f.DB.View()
-		owners, next, err := scanOwners(v, f.part, lo, hi, f.rule)
+		owners, next, err := scanOwners(v, f.part, lo, hi, f.rule, f.usage())
 		if v.Release(); err != nil {
 			return err
 		}

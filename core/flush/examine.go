@@ -32,7 +32,7 @@ func (f *shardFlush) examine(ctx context.Context, id ident.UserID) (*hotOwner, e
 		}
 	}
 	prefix := row.UserPrefix(id, 0)
-	owners, _, err := scanOwners(v, f.part, prefix, row.PrefixEnd(prefix), f.rule)
+	owners, _, err := scanOwners(v, f.part, prefix, row.PrefixEnd(prefix), f.rule, nil)
 	if err != nil || len(owners) == 0 {
 		return &hotOwner{id: id}, err
 	}

@@ -32,9 +32,12 @@ type Flusher struct {
 	largeOwners ownerCache
 }
 
-// keepParam carries the number of rows to keep from a job to its shards, so that they agree even
-// if the nodes' settings differ.
-const keepParam = "keep_rows"
+// These parameters carry the policy from a job to its shards, so that they agree even if the nodes'
+// settings differ.
+const (
+	keepParam = "keep_rows"
+	idleParam = "idle_time"
+)
 
 // Kind returns the kind of the jobs. One that was interrupted begins anew and does what is
 // left. It is called once.
@@ -47,14 +50,18 @@ func (f *Flusher) Kind() job.Kind {
 // run moves the hot rows of a table, or of one user or group.
 func (f *Flusher) run(ctx context.Context, w *job.Work) error {
 	return f.Parts.OfTable(w, func(t *ddl.Table) error {
-		message := func(all *job.Done) string { return flushed(t, all) }
+		message := func(all *job.Done) string { return flushed(t, all, w.Params[idleParam]) }
 		if owner, ok := job.OwnerOf(w.Params); ok {
 			s := t.ShardIn(f.DB.Layout(), owner)
 			return f.Parts.Run(ctx, w, []ident.ShardID{s}, message)
 		}
 		if w.Params[job.ByPolicy] != "" {
 			w.Params = maps.Clone(w.Params)
-			w.Params[keepParam] = strconv.Itoa(max(f.Policy.of(t).KeepRows, 0))
+			policy := f.Policy.of(t)
+			w.Params[keepParam] = strconv.Itoa(max(policy.KeepRows, 0))
+			if policy.IdleTime > 0 {
+				w.Params[idleParam] = policy.IdleTime.String()
+			}
 		}
 		total := int64(0)
 		err := f.Held.Each(ctx, t.ShardsIn(f.DB.Layout()), cold.HeldOf{Tables: []ident.TableID{t.ID}},
@@ -78,13 +85,16 @@ func (f *Flusher) run(ctx context.Context, w *job.Work) error {
 	})
 }
 
-func flushed(t *ddl.Table, all *job.Done) string {
+func flushed(t *ddl.Table, all *job.Done, idleTime string) string {
 	m := fmt.Sprintf("%d rows of %d users in %d segments", all.Rows, all.Users, all.Files)
 	if !t.PerUser() {
 		m = fmt.Sprintf("%d rows in %d segments", all.Rows, all.Files)
 	}
 	if all.Waiting > 0 {
 		m += fmt.Sprintf("; %d users were skipped until they have more rows", all.Waiting)
+	}
+	if idleTime != "" && all.Rows == 0 {
+		m += "; rows stay hot until they have been idle for " + idleTime
 	}
 	return m
 }
@@ -104,9 +114,17 @@ func (f *Flusher) shard(ctx context.Context, p *job.Part) error {
 	if owner, ok := job.OwnerOf(p.Request.Params); ok {
 		return one.moveOwner(ctx, &hotOwner{id: owner})
 	}
-	keep, _ := strconv.Atoi(p.Request.Params[keepParam]) // release 0.4 sends none
-	if p.ByPolicy() && (t.PerUser() || keep > 0) {
-		one.rule = rule{MinRows: f.Policy.MinRows, KeepRows: keep}
+	keep, _ := strconv.Atoi(p.Request.Params[keepParam])       // release 0.4 sends none
+	idle, _ := time.ParseDuration(p.Request.Params[idleParam]) // 0 if there is none
+	if p.ByPolicy() && (t.PerUser() || keep > 0 || idle > 0) {
+		one.rule = rule{MinRows: f.Policy.MinRows, KeepRows: keep, IdleTime: idle}
+	}
+	if idle > 0 {
+		if short, err := f.shortOfRoom(); err != nil {
+			return err
+		} else if short {
+			one.rule.IdleTime = 0
+		}
 	}
 	return one.run(ctx)
 }

@@ -3,6 +3,7 @@ package flush
 import (
 	"bytes"
 	"container/heap"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -26,6 +27,8 @@ const (
 type rule struct {
 	MinRows  int `json:"min_rows"`
 	KeepRows int `json:"keep_rows"`
+
+	IdleTime time.Duration `json:"idle_time,omitempty"`
 }
 
 // keeps reports whether so many rows of this total size may stay hot.
@@ -47,13 +50,17 @@ type hotOwner struct {
 
 	keepFrom  []byte    // rows from this primary key on are kept; nil for none
 	keepAfter clock.Seq // and so are the rows written after this
+	inUse     usage     // and those for which this is true; may be nil
 
 	written, swapped int64 // by the flush; see cold.Report
 }
 
 func (o *hotOwner) keeps(pk []byte, seq clock.Seq) bool {
-	return seq > o.keepAfter || o.keepFrom != nil && bytes.Compare(pk, o.keepFrom) >= 0
+	return seq > o.keepAfter || o.keepFrom != nil && bytes.Compare(pk, o.keepFrom) >= 0 ||
+		o.uses(seq)
 }
+
+func (o *hotOwner) uses(seq clock.Seq) bool { return o.inUse != nil && o.inUse(o.id, seq) }
 
 // surplusCounter finds an owner's surplus in one pass over the records, highest key first.
 //
@@ -101,7 +108,7 @@ func (c *surplusCounter) add(pk []byte, rec *row.Record) {
 
 // evict counts a row that is not among the last written.
 func (c *surplusCounter) evict(r hotRow) {
-	if r.keptByKey {
+	if r.keptByKey || c.uses(r.seq) {
 		return
 	}
 	if c.rows++; c.rows == 1 || r.seq < c.oldest {

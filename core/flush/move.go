@@ -113,7 +113,7 @@ func (f *shardFlush) moveOwner(ctx context.Context, o *hotOwner) (err error) {
 		}
 	}()
 	which := cold.Which{Hot: true}
-	if f.rule.KeepRows > 0 {
+	if f.rule.KeepRows > 0 || f.rule.IdleTime > 0 {
 		which.Keep = o.keeps
 	}
 	reported := int64(0)

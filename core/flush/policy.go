@@ -34,6 +34,12 @@ type Policy struct {
 	// engine replaces a negative number by the database's default.
 	KeepRows int
 
+	// IdleTime, if it is not 0, makes an automatic flush leave the rows hot that were written or
+	// read within this time; a seventh of it for a remote storage. It does not apply to tables with
+	// their own policy, or while the disk is nearly full. The engine replaces a negative time by
+	// the database's default.
+	IdleTime time.Duration
+
 	// A user's segments are compacted when so many of them are small, or when
 	// the share of their rows that nothing points to is so great; 8 and 50.
 	CompactSegments int
@@ -78,10 +84,21 @@ func (p Policy) Wear() cold.Wear {
 		DeadPercent: p.DeadPercent, DeletedRetention: p.DeletedRetention}
 }
 
+// scanPeriod is how soon after rows have become old or idle a flush should find them.
+func (p Policy) scanPeriod() time.Duration {
+	if p.IdleTime > 0 {
+		return min(p.IdleTime, p.MaxAge/8)
+	}
+	return p.MaxAge / 8
+}
+
 // of returns what holds for a table.
 func (p Policy) of(t *ddl.Table) Policy {
 	if t.Flush != (ddl.FlushPolicy{}) || t.UserStorage {
-		p.KeepRows = t.Flush.Keep
+		p.KeepRows, p.IdleTime = t.Flush.Keep, 0
+	}
+	if t.Storage != "" && t.Storage != ident.LocalStorage {
+		p.IdleTime /= remoteIdleDivisor
 	}
 	if t.Flush.Rows > 0 || t.Flush.Interval > 0 || t.Flush.Never {
 		p.Rows, p.Interval, p.Times = t.Flush.Rows, t.Flush.Interval, schedule.Times{}

@@ -170,7 +170,7 @@ func (at *looked) waited(p Policy, now time.Time) bool {
 	if p.Interval == 0 {
 		return false
 	}
-	longest := max(p.Interval, min(p.MaxAge/8, maxIdleWait))
+	longest := max(p.Interval, min(p.scanPeriod(), maxIdleWait))
 	wait := retry.Backoff{Min: p.Interval, Max: longest}.Delay(at.idle + 1)
 	return now.Sub(at.at) >= wait
 }

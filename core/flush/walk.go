@@ -16,7 +16,7 @@ const (
 
 // scanOwners returns a page of the owners with rows in [lo, hi), last first, and the hi of the next
 // page, or nil. If no rows are kept, it stops counting once an owner is both due and large.
-func scanOwners(v *store.View, part store.Partition, lo, hi []byte, r rule) (
+func scanOwners(v *store.View, part store.Partition, lo, hi []byte, r rule, inUse usage) (
 	owners []*hotOwner, next []byte, err error,
 ) {
 	it := v.Scan(part, store.Range{Lo: lo, Hi: hi, Reverse: true})
@@ -44,7 +44,9 @@ func scanOwners(v *store.View, part store.Partition, lo, hi []byte, r rule) (
 				return nil, nil, err
 			}
 			prefix = row.UserPrefix(id, 0)
-			counter = surplusCounter{hotOwner: hotOwner{id: id}, rule: r, recent: counter.recent[:0]}
+			counter = surplusCounter{
+				hotOwner: hotOwner{id: id, inUse: inUse}, rule: r, recent: counter.recent[:0],
+			}
 		}
 		if err := rec.Parse(it.Value()); err != nil {
 			return nil, nil, err

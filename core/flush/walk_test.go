@@ -43,7 +43,7 @@ func TestScanOwners_PassesOverRowsOfWhoIsDue(t *testing.T) {
 	lo, hi := row.RowSpace()
 	v := db.View()
 	defer v.Release()
-	owners, next, err := scanOwners(v, part, lo, hi, rule{MinRows: 300})
+	owners, next, err := scanOwners(v, part, lo, hi, rule{MinRows: 300}, nil)
 	seen, read := make(map[ident.UserID]int), 0
 	for _, o := range owners {
 		seen[o.id] = o.rows

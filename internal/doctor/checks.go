@@ -32,6 +32,7 @@ var checks = []struct {
 	{"erasures", erasures},
 	{"storages", storages},
 	{"newest rows", newestRows},
+	{"rows in use", rowsInUse},
 	{"migrations", unfinishedMigrations},
 	{"jobs", jobs},
 	{"schedule", schedule},

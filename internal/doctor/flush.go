@@ -47,3 +47,21 @@ func newestRows(ctx context.Context, s *Server) (found []Finding, err error) {
 	suggest(byPolicy, "add keep:200 to the FLUSH_POLICY")
 	return found, err
 }
+
+// rowsInUse suggests flush.idle_time where it is off by default. It does not wait for slow reads,
+// because rows that have become cold stay cold.
+func rowsInUse(ctx context.Context, s *Server) ([]Finding, error) {
+	tables, err := s.Query(ctx, "SELECT namespace, name FROM system.tables "+
+		"WHERE flush_policy = 'default' AND NOT use_user_storage AND 2 = (SELECT COUNT(*) "+
+		"FROM system.settings WHERE name = 'flush.idle_time' AND value = '0s' AND source = 'default' "+
+		"OR name = 'storage.engine' AND value IN ('pebble', 'badger')) ORDER BY namespace, name")
+	if err != nil || len(tables) == 0 {
+		return nil, err
+	}
+	return []Finding{{Urgency: Hint,
+		What: "Automatic flushes also take the rows that are in use in " +
+			units.Count(len(tables), "table") + ", such as " + tables[0][0] + "." + tables[0][1] +
+			". Random reads of a large table then cost many times as much.",
+		Do: `Set flush.idle_time to "168h", or to "0s" if a program expects recent rows in the ` +
+			"files. See docs/operate/storage.md#idle-rows."}}, nil
+}

@@ -225,7 +225,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	start := time.Now()
 	engineOpts := engineOptions(opts.Config, s.log)
 	engineOpts.JobKinds, engineOpts.Release = opts.JobKinds, s.build.Version
-	engineOpts.MemoryLimits = planMemory(s.config, s.log)
+	planMemory(s.config, &engineOpts, s.log)
 	engineOpts.Cluster = s.node.engine(&s.config.Cluster, s.build.Version, stop)
 	signup, err := signupOptions(s.config, opts.Dev, s.log)
 	if err != nil {

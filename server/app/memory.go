@@ -18,8 +18,16 @@ const heapShare = 0.8
 // assumedMemory is used where the size of the machine's memory is unknown.
 const assumedMemory = 8 << 30
 
-// planMemory sets the garbage collector's target, and returns the limits of the memory budget.
-func planMemory(c *config.Config, log *slog.Logger) engine.MemoryLimits {
+// The caches of a small server. A larger one adds to them; see cacheSizes.
+const (
+	leastStoreCache = 64 << 20
+	leastColdCache  = 32 << 20
+	// smallBudget is the memory budget of a server with 1 GiB, which has no room for more.
+	smallBudget = 256 << 20
+)
+
+// planMemory sets the garbage collector's target, and the engine's memory budget and caches.
+func planMemory(c *config.Config, o *engine.Options, log *slog.Logger) {
 	machine, dataLimit := systemMemory()
 	limit := smallestLimit(groupMemory("/sys/fs/cgroup", "/proc/self/cgroup"), dataLimit)
 	var target int64
@@ -32,14 +40,36 @@ func planMemory(c *config.Config, log *slog.Logger) engine.MemoryLimits {
 	}
 	available := smallestLimit(cmp.Or(machine, assumedMemory), limit, target)
 	limits := memoryLimits(c, available)
+	o.MemoryLimits = limits
+	o.CacheBytes, o.Cold.CacheBytes, o.Cold.FileBytes = cacheSizes(c, available, limits.Total)
 	log.Info("memory", "available", readable(available), "budget", readable(limits.Total),
-		"per_user", readable(limits.User), "live_per_user", readable(limits.UserLive))
-	return limits
+		"per_user", readable(limits.User), "live_per_user", readable(limits.UserLive),
+		"store_cache", readable(o.CacheBytes), "cold_cache", readable(o.Cold.CacheBytes))
+}
+
+// cacheSizes returns the configured sizes, with defaults that grow with the memory budget. The
+// budget and the growth share half of the available memory, and caches that are set to more than
+// their least size take from the others. The growth is divided into sixteenths, of which the
+// store's cache of rows by key gets the one that is left.
+func cacheSizes(c *config.Config, available, budget int64) (store, coldRows, coldFiles int64) {
+	caches := []struct{ set, least, sixteenths int64 }{
+		{int64(c.Storage.CacheSize()), leastStoreCache, 10},
+		{int64(c.Storage.ColdCacheSize), leastColdCache, 4},
+		{int64(c.Storage.ColdFilesSize), leastColdCache, 1},
+	}
+	growth := min(budget, available/2-budget) - smallBudget
+	for _, cache := range caches {
+		growth -= max(cache.set-cache.least, 0)
+	}
+	size := func(i int) int64 {
+		return cmp.Or(caches[i].set, caches[i].least+max(growth, 0)/16*caches[i].sixteenths)
+	}
+	return size(0), size(1), size(2)
 }
 
 // memoryLimits returns the configured limits, with defaults for a server that has the given bytes
-// of memory. The budget is only a quarter, because the caches and queues take about 300 MiB, and
-// the heap needs as much room for garbage as for the memory in use.
+// of memory. The budget is only a quarter, because the caches take as much, and the heap needs
+// room for garbage.
 func memoryLimits(c *config.Config, available int64) engine.MemoryLimits {
 	total := cmp.Or(int64(c.Limits.Memory), available/4)
 	user := cmp.Or(int64(c.UserLimits.Memory), total/2)

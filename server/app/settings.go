@@ -3,12 +3,12 @@ package app
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/backup"
-	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/files"
@@ -33,8 +33,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 	}
 	return engine.Options{
 		Storage: engine.Storage(c.Storage.Engine), Shards: c.Storage.Shards,
-		CacheBytes: int64(c.Storage.CacheSize()), SyncInterval: interval,
-		Reserve: int64(c.Storage.Reserve),
+		SyncInterval: interval, Reserve: int64(c.Storage.Reserve),
 		Redis: rediskv.Options{
 			URL: c.Storage.Redis.URL, Password: c.Storage.Redis.Password, Prefix: c.Storage.Redis.Prefix,
 			MaxBytes: int64(c.Storage.Redis.MaxMemory), Lease: c.Storage.Redis.Lease,
@@ -53,11 +52,9 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			Rows: int64(c.Flush.Rows), Interval: c.Flush.Interval, Times: c.Flush.Schedule,
 			MinRows: c.Flush.MinRows, MaxAge: c.Flush.MaxAge, KeepRows: c.Flush.KeepRows,
 			CompactSegments: c.Flush.CompactSegments, DeadPercent: c.Flush.DeadPercent,
+			IdleTime: flushIdleTime(c),
 		},
 		FlushCheck: c.Flush.CheckInterval,
-		Cold: cold.Options{
-			CacheBytes: int64(c.Storage.ColdCacheSize), FileBytes: int64(c.Storage.ColdFilesSize),
-		},
 		Jobs: job.Options{
 			Running: c.Jobs.Running, Queue: c.Jobs.Queue, Attempts: c.Jobs.Attempts,
 			Backoff: c.Jobs.Backoff, MaxBackoff: c.Jobs.MaxBackoff,
@@ -117,6 +114,21 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 		Logger:   log,
 		Now:      failpoint.Now, // of a test that ends the server; else time.Now
 	}
+}
+
+// flushIdleTime returns flush.Policy.IdleTime. Its default must not change the meaning of the
+// older settings, and rows that take memory are worth flushing at once.
+func flushIdleTime(c *config.Loaded) time.Duration {
+	isSet := func(key string) bool { return c.Source("flush."+key) != config.FromDefault }
+	older := []string{"rows", "interval", "schedule", "keep_rows", "min_rows", "max_age"}
+	inMemory := c.Storage.Engine == config.EngineMemory || c.Storage.Engine == config.EngineRedis
+	switch {
+	case isSet("idle_time"):
+		return c.Flush.IdleTime
+	case inMemory || slices.ContainsFunc(older, isSet):
+		return 0
+	}
+	return -1
 }
 
 // settingRows returns the rows of system.settings: name, value, default value,

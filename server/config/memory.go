@@ -3,7 +3,9 @@ package config
 var memorySettings = []Setting{
 	{Section: "limits", Key: "memory", Default: "0",
 		Doc: "Memory that all statements, results, request bodies, transactions, live queries and " +
-			"uploads can use together. 0 means a quarter of the memory available to the server.",
+			"uploads can use together. 0 means a quarter of the memory available to the server. " +
+			"The memory for caches is as much again, less 256MiB, and shrinks as the budget " +
+			"grows beyond a quarter.",
 		field: func(c *Config) any { return &c.Limits.Memory }},
 }
 

@@ -191,6 +191,7 @@ func (s Setting) checkWord(text string) error {
 
 func (s Setting) checkRange(n int64, show func(int64) string) error {
 	switch {
+	case n == 0 && s.Default == "0": // the server chooses
 	case n < s.Min:
 		return fmt.Errorf("%s is below the minimum of %s", show(n), show(s.Min))
 	case s.Max > 0 && n > s.Max:

@@ -99,17 +99,20 @@ var storageSettings = []Setting{
 			"transferring any data, before it fails. Above 5s, reads of files get a sixth of it, " +
 			"but at least 5s.",
 		field: func(c *Config) any { return &c.Storage.ObjectTimeout }},
-	{Section: "storage", Key: "cold_cache_size", Default: "32MiB", Min: int64(MiB),
-		Doc:   "Size of the memory cache for rows read from the cold tier.",
+	{Section: "storage", Key: "cold_cache_size", Default: "0", Min: int64(MiB),
+		Doc: "Size of the memory cache for rows read from the cold tier. 0 means 32MiB plus a " +
+			"quarter of the memory for caches; see limits.memory.",
 		field: func(c *Config) any { return &c.Storage.ColdCacheSize }},
-	{Section: "storage", Key: "cold_files_size", Default: "32MiB", Min: int64(MiB),
-		Doc:   "Memory for open cold-tier files. Each open file takes a few KiB.",
+	{Section: "storage", Key: "cold_files_size", Default: "0", Min: int64(MiB),
+		Doc: "Memory for open cold-tier files, each of which takes a few KiB. 0 means 32MiB plus a " +
+			"sixteenth of the memory for caches.",
 		field: func(c *Config) any { return &c.Storage.ColdFilesSize }},
-	{Section: "storage.pebble", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
-		Doc:   "Size of pebble's block cache. Rows read by key take up to an eighth more.",
+	{Section: "storage.pebble", Key: "cache_size", Default: "0", Min: int64(MiB),
+		Doc: "Size of pebble's block cache. Rows read by key take up to an eighth more. 0 means " +
+			"64MiB plus five eighths of the memory for caches; see limits.memory.",
 		field: func(c *Config) any { return &c.Storage.Pebble.CacheSize }},
-	{Section: "storage.badger", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
-		Doc:   "Size of badger's block cache.",
+	{Section: "storage.badger", Key: "cache_size", Default: "0", Min: int64(MiB),
+		Doc:   "Size of badger's block cache. 0 means the same default as for pebble.",
 		field: func(c *Config) any { return &c.Storage.Badger.CacheSize }},
 	{Section: "storage.redis", Key: "url",
 		Doc: "URL of the Redis server for the redis engine: redis://host:6379/0, rediss:// for TLS, " +

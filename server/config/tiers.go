@@ -17,6 +17,7 @@ type Flush struct {
 	CompactSegments int
 	DeadPercent     int
 	KeepRows        int
+	IdleTime        time.Duration
 }
 
 // Retention is how long what nobody deletes is kept.
@@ -40,6 +41,14 @@ type Jobs struct {
 }
 
 var tiersSettings = []Setting{
+	{Section: "flush", Key: "idle_time", Default: "168h",
+		Doc: "An automatic flush takes only rows that nobody has written or read for this long, or " +
+			"for a seventh of it if their storage is not local. With 0, or on a nearly full disk, it " +
+			"takes rows in use too. Unless you set it, it is 0 in a database created before release " +
+			"0.6, with the engines memory and redis, and if you set rows, interval, schedule, " +
+			"keep_rows, min_rows or max_age. It does not apply to a table with a FLUSH_POLICY or " +
+			"USE_USER_STORAGE.",
+		field: func(c *Config) any { return &c.Flush.IdleTime }},
 	{Section: "flush", Key: "rows", Default: "100000",
 		Doc: "Number of rows written to a table since its last flush that triggers the next one. 0 " +
 			"disables this trigger. A table's FLUSH_POLICY overrides it.",

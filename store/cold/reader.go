@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/rowuse"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/object"
@@ -62,6 +63,7 @@ type Reader struct {
 	preloads *fair.Slots // one is held for each owner that is being preloaded
 
 	stalled stalledFiles
+	use     rowuse.Tracker
 }
 
 // NewReader returns a Reader.
@@ -77,6 +79,9 @@ func NewReader(o Options) *Reader {
 		preloads: fair.NewSlots(fair.Limits{Shared: maxPreloads}),
 	}
 }
+
+// RowUse returns the record of the rows that were read from tables with this Reader.
+func (r *Reader) RowUse() *rowuse.Tracker { return &r.use }
 
 // fileKey names a segment.
 type fileKey struct {

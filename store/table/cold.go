@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/rowuse"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -39,6 +40,17 @@ type Preloader interface {
 type Owner struct {
 	Part store.Partition
 	User ident.UserID
+}
+
+// noteRead records the use of a row that was looked up, or at which a walk began. The other rows
+// of a walk don't count, since reading neighbours costs as little when they are cold.
+func (t *Table) noteRead(u ident.UserID, rec *row.Record) {
+	if rec.Cold || !rowuse.Sample() {
+		return
+	}
+	if c, ok := t.Cold.(interface{ RowUse() *rowuse.Tracker }); ok {
+		c.RowUse().Record(uint32(t.Part.ID), u, rec.Seq)
+	}
 }
 
 // thaw returns a cold record whole.

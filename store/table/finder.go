@@ -33,8 +33,11 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 	if err != nil || !found {
 		return false, err
 	}
-	err = rec.Parse(raw)
-	return err == nil, err
+	if err := rec.Parse(raw); err != nil {
+		return false, err
+	}
+	f.table.noteRead(f.user, rec)
+	return true, nil
 }
 
 // Get is like Peek, but also fetches the payload of a cold row.

@@ -119,6 +119,9 @@ func (r *Rows) Next() bool {
 		if r.err = r.rec.Parse(r.it.Value()); r.err != nil {
 			return false
 		}
+		if r.read == 1 && !r.headers {
+			r.table.noteRead(r.user, &r.rec)
+		}
 		switch {
 		case !r.need.Filter.Covers(r.rec.Seq):
 			continue

@@ -47,6 +47,9 @@ func (t Table) Get(ctx context.Context, v *store.View, user ident.UserID, pk []b
 	row.Record, bool, error,
 ) {
 	rec, found, err := t.Peek(v, user, pk)
+	if found {
+		t.noteRead(user, &rec)
+	}
 	if rec.Cold {
 		rec, err = t.thaw(ctx, v, user, rec)
 		found = err == nil

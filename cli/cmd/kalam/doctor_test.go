@@ -55,8 +55,8 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(0, "ms,user_id,kind,statement,id", "", "", "-c", `\top`, "--format", "csv", "--url", s.URL)
 	testkit.Must(t, root, "CREATE USER 'm' WITH PASSWORD 'a-good-password' ROLE monitor")
 	k = newKalam(t, "KALAM_PASSWORD=a-good-password")
-	k.want(0, "hint    files, backups, storages, newest rows, migrations, jobs, flows, models, old definitions, long keys, "+
-		"repeated ids, settings, strangers, sign-in, slow statements, rows read: Not checked",
+	k.want(0, "hint    files, backups, storages, newest rows, rows in use, migrations, jobs, flows, models, old definitions, "+
+		"long keys, repeated ids, settings, strangers, sign-in, slow statements, rows read: Not checked",
 		"", "", "doctor", "--url", s.URL, "-u", "m")
 	testkit.Must(t, root, "CREATE USER 'u' WITH PASSWORD 'a-good-password'")
 	k.want(1, "", "needs the role dba or monitor", "", "doctor", "--url", s.URL, "-u", "u")
@@ -77,6 +77,18 @@ func TestKalam_doctor_newApp(t *testing.T) {
 	}
 	testkit.Must(t, s.Root(), "CREATE USER 'ana'; ALTER USER 'ana' SET STORAGE 'safe'")
 	k.want(0, "keep:200", "", "", "doctor", "--url", s.URL)
+}
+
+func TestKalam_doctor_rowsInUse(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]bool{"ROWS=5000": true, "IDLE_TIME=0": false, "DEAD_PERCENT=50": false} {
+		s := testkit.Start(t, "KALAMDB_FLUSH_"+setting)
+		testkit.Must(t, s.Root(), "CREATE NAMESPACE app; CREATE TABLE app.notes (id INT PRIMARY KEY)")
+		out, errs, _ := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword).run("", "doctor", "--url", s.URL)
+		if strings.Contains(out, "in use in 1 table, such as app.notes.") != want {
+			t.Errorf("%s: want the hint: %v in\n%s%s", setting, want, out, errs)
+		}
+	}
 }
 
 func TestKalam_doctor_expiredCertificate(t *testing.T) {

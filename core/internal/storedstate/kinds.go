@@ -1,6 +1,7 @@
 package storedstate
 
 import (
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -152,6 +153,8 @@ var kinds = []*Kind{
 	{counters, named(`next_table_id`), Server, Since01, NoBackup,
 		rebuilt, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
 	{counters, named(`keep_rows`), Server, Since05, NoBackup,
+		ofThisServer, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
+	{counters, named(`idle_seconds`), Server, upgrade.Release06, NoBackup,
 		ofThisServer, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
 	{counters, named(`guest_keys`), Server, Since05, NoBackup,
 		fromPackKeys, NotExported, NoUserData, NotDropped, Stays, "sealed"},

@@ -44,6 +44,14 @@ type Accounts struct {
 type Flush struct {
 	// Machine has the journals that list changed owners. Without it, flushes read more.
 	Machine *apply.Machine
+	// Disk has the data directory. It is nil if there is none.
+	Disk DiskSpace
+}
+
+// DiskSpace reports the free and total bytes of a disk.
+type DiskSpace interface {
+	Free() int64
+	Total() int64
 }
 
 // Owners has the services for exports, imports and erasures.
