@@ -405,6 +405,15 @@ bench-plans: build ## measure and write only the figures of chat products' queri
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-plans docs/reference/benchmarks-plans.json
 	go run ./tests/tools/docgen
 
+.PHONY: bench-large bench-small
+bench-large: build ## measure and write only the figures of large tables in docs/reference/benchmarks.md (needs PostgreSQL); BENCH_DOCS= has flags, such as -rows
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 3s $(BENCH_DOCS) -record-large docs/reference/benchmarks-large.json
+	go run ./tests/tools/docgen
+
+bench-small: build ## measure and write only the CPU time of small requests in docs/reference/benchmarks.md (needs PostgreSQL)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-small docs/reference/benchmarks-small.json
+	go run ./tests/tools/docgen
+
 .PHONY: bench-apps pocketbase
 pocketbase:
 	@$(call gotool,internal/tools/pocketbase,base,pocketbase)
@@ -413,19 +422,19 @@ bench-apps: build pocketbase ## measure and write only the example apps' figures
 	    -six-nodes $(BENCH_DOCS) -record-apps docs/reference/benchmarks-apps.json
 	go run ./tests/tools/docgen
 
-bench-docs: build bench-retrieval bench-history bench-apps bench-plans ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 20 minutes on an idle machine (needs PostgreSQL, MariaDB, MySQL, sysbench and Python)
+bench-docs: build bench-retrieval bench-history bench-apps bench-plans bench-small bench-large ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 30 minutes on an idle machine (needs PostgreSQL, MariaDB, MySQL, sysbench and Python)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
 	go run ./tests/tools/docgen
 
 # A profile records the path of its program, so the server runs from a temporary folder.
-PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench|apps)$$
+PROFILED := ^(requests|notify|fanout|groups|users|large|shapes|flows|sql|search|sysbench|apps)$$
 .PHONY: profile
-profile: build ## record the profile that guides the compiler, from the benchmarks and the example apps (about 15 minutes; needs sysbench and MariaDB)
+profile: build ## record the profile that guides the compiler, from the benchmarks and the example apps (about 15 minutes; needs sysbench, MariaDB and PostgreSQL)
 	@for program in sysbench mariadbd; do PATH="$$PATH:/usr/sbin" command -v $$program > /dev/null || \
 	    { echo "install $$program: without it, the profile would leave out some benchmarks"; exit 1; }; done
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; cp $(BIN)/kalamdb-server $$dir; \
 	KALAM_CPU_PROFILES=$$dir go run ./tests/bench -bin $$dir/kalamdb-server -time 3s -million 100000 \
-	    -only '$(PROFILED)' > /dev/null; \
+	    -rows 150000 -only '$(PROFILED)' > /dev/null; \
 	go tool pprof -proto -output $(PROFILE) $$(find $$dir -name '*.pprof' -size +0)
 
 demo: build ## load real messages into a server of its own, with a live query running
@@ -442,11 +451,13 @@ capacity = go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -o
 bench-cluster: build ## measure the capacity of clusters against one server; BENCH_CLUSTER= has flags
 	@$(capacity) $(BENCH_CLUSTER)
 
-.PHONY: bench-capacity
+.PHONY: bench-capacity bench-mixes
 record_capacity = $(capacity) -record-capacity docs/reference/benchmarks-capacity.json
-bench-capacity: build ## measure and write the capacity of clusters in the README and docs/operate/capacity.md
-	@$(record_capacity) -route random
-	@$(record_capacity) -route hint -shards 36
+bench-capacity: build ## measure and write the capacity of clusters for a chat in the README and docs/operate/capacity.md; BENCH_CLUSTER= has flags
+	@$(record_capacity) $(BENCH_CLUSTER)
+	go run ./tests/tools/docgen
+
+bench-mixes: build ## measure and write the capacity of six nodes for the other mixes in docs/operate/capacity.md
 	@$(record_capacity) -route random -nodes 6 -mix call,groups,profiles,read,shared
 	go run ./tests/tools/docgen
 

@@ -1,11 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -44,8 +45,7 @@ type appLoad struct {
 
 // apps measures team chat and the assistant template, with their migrations and the statements of
 // their screens. It needs Linux, and runs in the repository's root. Costs are the servers'
-// processor time, in plain INSERTs on one server of the same release; docs/reference/benchmarks.md
-// has the method.
+// processor time; docs/reference/benchmarks.md has the method.
 //
 // Any wrong or missing delivery ends the run with an error.
 func (b *bench) apps(ctx context.Context) error {
@@ -83,8 +83,12 @@ func (b *appsBench) measureRelease(
 	if withPocketBase {
 		chat = slices.Insert(chat, 2, appLoad{"pocketbase", (*appSite).comparePocketBase})
 	}
-	r := &appRelease{appsBench: b, binary: binary, costs: map[string]float64{}}
-	err := r.runLoads(ctx, teamChat, 1, prefix, chat...)
+	program, err := os.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	r := &appRelease{b, binary, !bytes.Contains(program, []byte("stream_interval"))}
+	err = r.runLoads(ctx, teamChat, 1, prefix, chat...)
 	if err == nil && b.appsOptions.sixNodes {
 		err = r.runLoads(ctx, teamChat, 6, prefix+"six_", room)
 	}
@@ -94,30 +98,14 @@ func (b *appsBench) measureRelease(
 	if err == nil {
 		err = r.runLoads(ctx, assistantApp, 1, prefix, appLoad{"assistant", (*appSite).assistantAnswers})
 	}
-	if err != nil || len(r.inserts) == 0 {
-		return err
-	}
-	return r.reportCosts(prefix)
+	return err
 }
 
 // appRelease is one release of the server.
 type appRelease struct {
 	*appsBench
-	binary string
-	costs  map[string]float64 // microseconds, by the name of the figure
-
-	// inserts has a plain INSERT's microseconds before each load. With only one sample, its noise
-	// would be in every figure.
-	inserts []float64
-}
-
-func (r *appRelease) reportCosts(prefix string) error {
-	unit := median(r.inserts, identity)
-	figures := []variant{{prefix + "insert", "µs", unit}}
-	for _, name := range slices.Sorted(maps.Keys(r.costs)) {
-		figures = append(figures, variant{name, "inserts", r.costs[name] / unit})
-	}
-	return r.reportVariants(Figure{Durability: "sync", Conditions: "servers' processor time"}, figures)
+	binary      string
+	fixedPieces bool // its flows have no option stream_interval
 }
 
 // runLoads starts an app, and runs the selected loads on it.
@@ -136,13 +124,6 @@ func (r *appRelease) runLoads(
 	s.prefix = prefix
 	for _, load := range loads {
 		began := time.Now()
-		if nodes == 1 {
-			cost, err := s.insertCost(ctx, "plain.t")
-			if err != nil {
-				return err
-			}
-			r.inserts = append(r.inserts, cost)
-		}
 		if err = load.run(s, ctx); err == nil {
 			err = s.closeScreens(ctx)
 		}

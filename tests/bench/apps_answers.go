@@ -52,7 +52,7 @@ func (s *appSite) awaitAnswer(
 	})
 }
 
-// streamedAnswer measures the bytes that each of ten members receives for an answer in the chat.
+// streamedAnswer measures an answer in a room of ten, and the bytes that each member receives.
 func (s *appSite) streamedAnswer(ctx context.Context) error {
 	flow, err := os.ReadFile(filepath.Join(s.app.dir, "scripts", "assistant.sql"))
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *appSite) streamedAnswer(ctx context.Context) error {
 	}
 	settings := strings.NewReplacer("{{model}}", "'mock'",
 		"{{url}}", "'"+s.model.URL(modelapi.OpenAI)+"/chat/completions'")
-	err = s.asRoot(ctx, strings.TrimRight(settings.Replace(string(flow)), ";\n"),
+	err = s.asRoot(ctx, strings.TrimRight(settings.Replace(s.adapt(flow)), ";\n"),
 		"ALTER FLOW chat.assistant SET (secret_key = '"+modeltest.Secret+"')")
 	if err != nil {
 		return err
@@ -70,16 +70,19 @@ func (s *appSite) streamedAnswer(ctx context.Context) error {
 		return err
 	}
 	before := s.received.Load()
-	if _, err := s.deliver(ctx, room, room[0], "@assistant hello"); err != nil {
-		return err
-	}
-	err = together(len(room), func(i int) error {
-		return s.awaitAnswer(ctx, room[i], "text", "assistant")
+	cost, err := s.cost(ctx, 1, 1, func(int) error {
+		if _, err := s.deliver(ctx, room, room[0], "@assistant hello"); err != nil {
+			return err
+		}
+		return together(len(room), func(i int) error {
+			return s.awaitAnswer(ctx, room[i], "text", "assistant")
+		})
 	})
-	if err := cmp.Or(err, s.settle(ctx)); err != nil {
+	if err := s.reportCost("answer", cost, err); err != nil {
 		return err
 	}
-	return s.figure("stream", float64(s.received.Load()-before)/float64(len(room))/1000, "KB")
+	return cmp.Or(s.figure("stream", float64(s.received.Load()-before)/float64(len(room))/1000, "KB"),
+		s.measureFloor(ctx, "answer", len(room)))
 }
 
 // assistantAnswers measures ten concurrent answers in the assistant template.
@@ -96,14 +99,16 @@ func (s *appSite) assistantAnswers(ctx context.Context) error {
 	cost, err := s.cost(ctx, 1, len(users), func(i int) error {
 		c, question := s.screens[i], s.in("", askSQL, map[string]any{
 			"prompt": s.nextText(), "chat_id": 1, "attachment": nil, "replaces": nil})
-		question.RequestID = fmt.Sprintf("%016x%016x", time.Now().UnixNano(), i)
+		question.RequestID = ordinaryID()
 		if err := s.exec(ctx, c.chatUser, question); err != nil {
 			return err
 		}
 		return s.awaitAnswer(ctx, c, "answer", "state")
 	})
-	s.costs[s.prefix+"assistant"] = cost
-	return err
+	if err := s.reportCost("assistant", cost, err); err != nil {
+		return err
+	}
+	return s.measureFloor(ctx, "assistant", len(users))
 }
 
 // openAssistant gives a user ten earlier turns, and opens their screen.

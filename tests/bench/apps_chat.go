@@ -209,8 +209,7 @@ func (s *appSite) measureDelivery(ctx context.Context, name string, room []*scre
 		_, err := s.deliver(ctx, room, anyOf(room), s.nextText())
 		return err
 	})
-	s.costs[s.prefix+name] = cost
-	return err
+	return s.reportCost(name, cost, err)
 }
 
 func (s *appSite) plainRoom(ctx context.Context) error {
@@ -235,20 +234,22 @@ func (s *appSite) fullRoom(ctx context.Context) error {
 	}
 	err = s.afterSilence(ctx, room) // gives every member a receipt
 	if err == nil && len(s.nodes) == 1 {
-		s.costs[s.prefix+"silence"], err = s.cost(ctx, s.scaled(5), 1, func(int) error {
-			return s.afterSilence(ctx, room)
-		})
+		err = s.measureFloor(ctx, "delivery", len(room))
+	}
+	if err == nil && len(s.nodes) == 1 {
+		var cost float64
+		cost, err = s.cost(ctx, s.scaled(5), 1, func(int) error { return s.afterSilence(ctx, room) })
+		err = s.reportCost("silence", cost, err)
 	}
 	if err != nil {
 		return err
 	}
 	seconds := s.scaled(12)
 	cost, err := s.cost(ctx, 1, 1, func(int) error { return s.converse(ctx, room, seconds) })
-	if err != nil {
+	cost /= float64(seconds)
+	if err := s.reportCost("activity", cost, err); err != nil {
 		return err
 	}
-	cost /= float64(seconds)
-	s.costs[s.prefix+"activity"] = cost
 	return s.reportUsers("activity_users", cost)
 }
 

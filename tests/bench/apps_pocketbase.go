@@ -48,8 +48,7 @@ type pocketMember struct {
 
 func (s *appSite) comparePocketBase(ctx context.Context) error {
 	cost, err := s.pocketBaseCost(ctx)
-	s.costs[s.prefix+"pocketbase"] = cost
-	return err
+	return s.reportCost("pocketbase", cost, err)
 }
 
 // pocketBaseCost returns PocketBase's microseconds for a message to all members of a room.

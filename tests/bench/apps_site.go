@@ -62,7 +62,7 @@ func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
 		if err != nil {
 			return s, err
 		}
-		mocked := origin.ReplaceAllString(string(sql), "http://"+r.model.Host)
+		mocked := origin.ReplaceAllString(r.adapt(sql), "http://"+r.model.Host)
 		mocked = strings.ReplaceAll(mocked, "secret = ?", "secret = '"+modeltest.Secret+"'")
 		if err := s.asRoot(ctx, mocked); err != nil {
 			return s, fmt.Errorf("%s: %w", file, err)
@@ -72,6 +72,16 @@ func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
 }
 
 var origin = regexp.MustCompile(`https?://[^/']+`)
+
+var streamInterval = regexp.MustCompile(`,\s*stream_interval = '\w+'`)
+
+// adapt removes an option from an app's flows if the release does not have it.
+func (r *appRelease) adapt(sql []byte) string {
+	if r.fixedPieces {
+		sql = streamInterval.ReplaceAll(sql, nil)
+	}
+	return string(sql)
+}
 
 func (s *appSite) asRoot(ctx context.Context, statements ...string) error {
 	_, err := s.env.Client("root", "").Ask(ctx, strings.Join(statements, ";\n"))
@@ -124,7 +134,7 @@ func (s *appSite) exec(ctx context.Context, u chatUser, r appRequest) error {
 // queued gives a write the id that the offline client's queue would. A user's writes to one group
 // must not overlap.
 func (s *appSite) queued(u chatUser, r appRequest) appRequest {
-	r.RequestID = fmt.Sprintf("kalam-seq:%s.%s:%d", u.name, cmp.Or(r.Group, "own"), s.lastID.Add(1))
+	r.RequestID = numberedID(u.name, cmp.Or(r.Group, u.name), s.lastID.Add(1))
 	return r
 }
 
@@ -135,26 +145,45 @@ func (s *appSite) newUsers(count int) (users []chatUser) {
 	return users
 }
 
-// insertCost returns the microseconds for an INSERT over HTTP, 16 at a time.
-func (s *appSite) insertCost(ctx context.Context, table string) (float64, error) {
+// compareWrites reports the cost of a write to the tables plain.t and plain.watched, in turns of 16
+// concurrent writes.
+func (s *appSite) compareWrites(ctx context.Context, name, sql string, text func() string) error {
 	users := s.newUsers(16)
-	return s.medianCost(ctx, s.scaled(30), len(users), func(i int) error {
-		return s.exec(ctx, users[i], s.in("", "INSERT INTO "+table+" (text) VALUES ($1)", s.nextText()))
-	})
+	var costs [2][5]float64
+	for round := range costs[0] {
+		for side, table := range []string{"plain.t", "plain.watched"} {
+			err := together(len(users), func(i int) error {
+				return s.exec(ctx, users[i], s.in("", "INSERT IGNORE INTO "+table+" VALUES (1, '')"))
+			})
+			if err != nil {
+				return err
+			}
+			costs[side][round], err = s.cost(ctx, s.scaled(30), len(users), func(i int) error {
+				write := s.in("", fmt.Sprintf(sql, table), text())
+				write.RequestID = ordinaryID()
+				return s.exec(ctx, users[i], write)
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return cmp.Or(s.reportCost(name, median(costs[0][:], identity), nil),
+		s.reportCost(name+"_flows", median(costs[1][:], identity), nil))
 }
 
-// idleFlows measures an INSERT into a table with ten flows whose conditions it does not meet.
+// idleFlows measures writes to a table with ten flows whose conditions they do not meet.
 func (s *appSite) idleFlows(ctx context.Context) error {
 	statements := []string{"CREATE USER TABLE plain.watched" + plainColumns}
 	for i := range 10 {
 		statements = append(statements, fmt.Sprintf(
-			"CREATE FLOW plain.flow%d ON INSERT OF plain.watched "+
+			"CREATE FLOW plain.flow%d ON INSERT, UPDATE OF plain.watched "+
 				"WHEN NEW.text = 'start %[1]d' DO (INSERT INTO plain.t (text) VALUES (NEW.text))", i))
 	}
-	if err := s.asRoot(ctx, statements...); err != nil {
-		return err
-	}
-	cost, err := s.insertCost(ctx, "plain.watched")
+	err := cmp.Or(s.asRoot(ctx, statements...),
+		s.compareWrites(ctx, "insert", "INSERT INTO %s (text) VALUES (?)", s.nextText),
+		s.compareWrites(ctx, "append", "UPDATE %s SET text = CONCAT(text, ?) WHERE id = 1",
+			func() string { return pieceOf(0) }))
 	if err != nil {
 		return err
 	}
@@ -168,11 +197,15 @@ func (s *appSite) idleFlows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.awaitRow(ctx, mainQuery, "start 9", "text", "start 9"); err != nil {
+	return c.awaitRow(ctx, mainQuery, "start 9", "text", "start 9")
+}
+
+// reportCost reports a processor time that was measured in microseconds, unless err is set.
+func (s *appSite) reportCost(name string, cost float64, err error) error {
+	if err != nil {
 		return err
 	}
-	// This ratio should be close to 1, so it uses the sample that was taken just before.
-	return s.figure("flows", cost/s.inserts[len(s.inserts)-1], "inserts")
+	return s.figure(name, cost/1000, "ms of processor")
 }
 
 func (s *appSite) figure(name string, value float64, unit string) error {

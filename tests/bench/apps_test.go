@@ -22,6 +22,15 @@ const (
 
 var chatSource, assistantSource = teamChat.dir + "/src/", assistantApp.dir + "/src/"
 
+// TestMain lets the test binary serve as the relay, which the part apps starts.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == relayArg {
+		main()
+		return
+	}
+	m.Run()
+}
+
 func withoutSpace(s string) string { return strings.Join(strings.Fields(s), "") }
 
 // mustReadSource returns the files that match a pattern, without white space.
@@ -153,7 +162,7 @@ func TestRun_apps_system(t *testing.T) {
 	t.Setenv("KALAM_CPU_PROFILES", profiles)
 	var out strings.Builder
 	err := run(t.Context(), []string{"-bin", binary, "-only=^apps$", "-members=3", "-time=50ms"}, &out)
-	if err != nil || strings.Count(out.String(), `"apps_`) != 14 {
+	if err != nil || strings.Count(out.String(), `"apps_`) != 20 {
 		t.Fatalf("%v, after\n%s", err, &out)
 	}
 	files, err := filepath.Glob(filepath.Join(profiles, "*.pprof"))

@@ -32,10 +32,10 @@ func (o *capacityOptions) register(flags *flag.FlagSet) {
 		"to the one that their owner's last response named (default random,hint)",
 		choicesFlag(&o.routes, o.routes))
 	flags.StringVar(&o.record, "record-capacity", "", "capacity: file to add the results to")
-	flags.IntVar(&o.shards, "shards", 10, "capacity: number of user shards")
+	flags.IntVar(&o.shards, "shards", 0, "capacity: number of user shards (default: the server's)")
 	flags.IntVar(&o.users, "users", 400, "capacity: number of users, in rooms of four")
-	flags.IntVar(&o.rate, "rate", 300, "capacity: operations per second")
-	flags.IntVar(&o.burst, "burst", 48, "capacity: operations that are sent at once")
+	flags.IntVar(&o.rate, "rate", 2000, "capacity: operations per second")
+	flags.IntVar(&o.burst, "burst", 768, "capacity: operations that are sent at once")
 	flags.IntVar(&o.rounds, "rounds", 3, "capacity: number of rounds")
 }
 
@@ -104,7 +104,8 @@ func (b *bench) compareSites(ctx context.Context, sites []*site) error {
 			}
 		}
 		m := summarize(rounds)
-		m.Mix, m.Route, m.Nodes, m.Shards = mix, sites[0].route, len(sites[0].nodes), o.shards
+		m.Mix, m.Route, m.Rate = mix, sites[0].route, o.rate
+		m.Nodes, m.Shards = len(sites[0].nodes), sites[0].shards
 		variants := []variant{
 			{"", "times one server", m.Ratio},
 			{"_low", "times one server", m.Low}, {"_high", "times one server", m.High},

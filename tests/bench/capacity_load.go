@@ -53,13 +53,12 @@ func (s *site) send(ctx context.Context, op operation, u chatUser) error {
 	if op.stranger {
 		u = newUser(fmt.Sprint("stranger", s.lastID.Add(1)), "")
 	}
-	request, owner := map[string]any{"sql": op.sql}, u.name
+	request, owner := map[string]any{"sql": op.sql, "request_id": ordinaryID()}, u.name
 	if !op.personal {
 		request["group"], owner = u.room, u.room
 	}
-	if op.posts { // the id increases, like those of the clients
+	if op.posts {
 		request["params"] = []string{messageText}
-		request["request_id"] = fmt.Sprintf("%016x%016x", s.lastID.Add(1), rand.Uint64())
 	}
 	body, err := json.Marshal(request)
 	if err != nil {

@@ -20,13 +20,14 @@ import (
 // site is one server or a cluster, with its users connected. Each user has a live query on their
 // room.
 type site struct {
-	opts  *capacityOptions
-	route string
-	env   *harness.Env
-	nodes []*harness.Node
-	users []chatUser
+	opts   *capacityOptions
+	route  string
+	env    *harness.Env
+	nodes  []*harness.Node
+	users  []chatUser
+	shards int // of users
 
-	lastID    atomic.Int64 // of requests and strangers
+	lastID    atomic.Int64 // of numbered requests and new users
 	delivered atomic.Int64 // rows, to all users
 	listeners sync.WaitGroup
 
@@ -55,9 +56,16 @@ func (b *bench) startSite(ctx context.Context, binary string, nodes int, route s
 	o := &b.capacityOptions
 	s = newSite(route)
 	s.opts = o
-	shards := fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)
-	s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
-	if err != nil {
+	var settings []string
+	if o.shards > 0 {
+		settings = append(settings, fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards))
+	}
+	if s.env, err = launchNodes(ctx, binary, nodes, chatSchema, settings...); err != nil {
+		return s, err
+	}
+	shards, err := s.env.Client("root", "").Rows(ctx,
+		"SELECT shard FROM system.shards WHERE holds = 'users'")
+	if s.shards = len(shards); err != nil {
 		return s, err
 	}
 	s.nodes = s.env.Members()

@@ -28,13 +28,15 @@ const schema = "(conversation BIGINT NOT NULL, id BIGINT NOT NULL, content TEXT 
 // measurements of its own.
 const hot = " WITH (FLUSH_POLICY = 'none')"
 
+const (
+	smallColumns = " (id BIGINT PRIMARY KEY, room BIGINT NOT NULL, content TEXT NOT NULL, " +
+		"INDEX by_room (room, id))" + hot
+	createWritten = "CREATE USER TABLE bench.written" + smallColumns
+)
+
 // kalamdbPeers starts a server, which is measured with our Go client and with Go's own packages.
 func (b *bench) kalamdbPeers(ctx context.Context) ([]peer, func() error, error) {
-	const columns = " (id BIGINT PRIMARY KEY, room BIGINT NOT NULL, content TEXT NOT NULL, " +
-		"INDEX by_room (room, id))" + hot
-	s, err := b.setUp(ctx, []string{
-		"CREATE USER TABLE bench.written" + columns, "CREATE USER TABLE bench.messages" + columns,
-	})
+	s, err := b.setUp(ctx, []string{createWritten, "CREATE USER TABLE bench.messages" + smallColumns})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +86,11 @@ func (s *server) stockClient(ctx context.Context, r *request, user string) (clie
 	c := &http.Client{Transport: new(http.Transport)}
 	authorization := blackbox.Bearer(user, time.Now())
 	query := func(sql string, params []any) (rows int, err error) {
-		body, err := json.Marshal(map[string]any{"sql": sql, "params": params})
+		fields := map[string]any{"sql": sql, "params": params}
+		if r.id != nil {
+			fields["request_id"] = r.id(user)
+		}
+		body, err := json.Marshal(fields)
 		if err != nil {
 			return 0, err
 		}

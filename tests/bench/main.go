@@ -49,6 +49,7 @@ type bench struct {
 	messages int       // rows of the parts sql and ageing
 	notes    io.Writer // what was skipped, for people
 
+	largeRows  []int  // the sizes of the part large
 	vectorRows []int  // the sizes of the part vectors
 	python     string // the interpreter for the parts retrieval and recovery
 	nodes      []int  // the cluster sizes of the parts capacity and replication
@@ -59,8 +60,7 @@ type bench struct {
 	appsOptions     appsOptions
 	ageingOptions   ageingOptions
 
-	// At most one of these is set.
-	recordFile, retrievalFile, historyFile, appsFile, plansFile, recoveryFile string
+	recordings []func(context.Context) error // one for each -record flag
 }
 
 func main() {
@@ -70,6 +70,8 @@ func main() {
 		err = serveCrowd(args[1], os.Stdin, os.Stdout)
 	case len(args) == 2 && args[0] == bareArg:
 		err = runBareNode(args[1], os.Stdin, os.Stdout)
+	case len(args) == 2 && args[0] == relayArg:
+		err = runRelay(args[1], os.Stdout)
 	case len(args) >= 3 && args[0] == recoveryArg:
 		err = runRecoveryClient(context.Background(), args[1:], os.Stdin, os.Stdout)
 	default:
@@ -88,25 +90,15 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case b.recordFile != "":
-		return b.record(ctx, b.recordFile)
-	case b.retrievalFile != "":
-		return b.recordRetrieval(ctx, b.retrievalFile)
-	case b.historyFile != "":
-		return b.recordHistory(ctx, b.historyFile)
-	case b.appsFile != "":
-		return b.recordApps(ctx, b.appsFile)
-	case b.plansFile != "":
-		return b.recordPlans(ctx, b.plansFile)
-	case b.recoveryFile != "":
-		return b.recordRecovery(ctx, b.recoveryFile)
+	case len(b.recordings) > 0:
+		return b.recordings[0](ctx)
 	}
 	return b.run(ctx)
 }
 
 func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 	b := &bench{notes: notes, only: new(regexp.Regexp), loads: new(regexp.Regexp),
-		vectorRows: []int{20_000, 200_000}, nodes: []int{3}}
+		largeRows: []int{600_000, 6_000_000}, vectorRows: []int{20_000, 200_000}, nodes: []int{3}}
 	b.print = func(f Figure) error { return json.NewEncoder(out).Encode(f) }
 	flags, all := flag.NewFlagSet("bench", flag.ContinueOnError), regexp.MustCompile("")
 	flags.SetOutput(notes)
@@ -120,18 +112,20 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 		sizesFlag(&b.vectorRows, 10))
 	flags.Func("nodes", "cluster sizes for the parts capacity and replication, in turn (default 3)",
 		sizesFlag(&b.nodes, 2))
-	flags.StringVar(&b.recordFile, "record", "",
-		"run the parts that the docs show, and save their figures in this file")
-	flags.StringVar(&b.retrievalFile, "record-retrieval", "",
-		"run the part retrieval, and save its figures in this file")
-	flags.StringVar(&b.historyFile, "record-history", "",
-		"run the part history, and save its figures in this file")
-	flags.StringVar(&b.appsFile, "record-apps", "",
-		"run the part apps, and save its figures in this file")
-	flags.StringVar(&b.plansFile, "record-plans", "",
-		"run the part plans, and save its figures in this file")
-	flags.StringVar(&b.recoveryFile, "record-recovery", "",
-		"run the part recovery, and save its figures in this file")
+	flags.Func("rows", "how many rows the part large has, in turn (default 600000,6000000)",
+		sizesFlag(&b.largeRows, 50*largeRooms))
+	for name, record := range map[string]func(context.Context, string) error{
+		"": b.record, "-retrieval": b.recordRetrieval, "-history": b.recordHistory,
+		"-apps": b.recordApps, "-plans": b.recordPlans, "-recovery": b.recordRecovery,
+		"-large": b.recordLarge, "-small": b.recordSmall,
+	} {
+		flags.Func("record"+name, "measure the figures of benchmarks"+name+".json into this file",
+			func(path string) error {
+				b.recordings = append(b.recordings,
+					func(ctx context.Context) error { return record(ctx, path) })
+				return nil
+			})
+	}
 	flags.StringVar(&b.former, "former", "", "capacity, apps: another release's server to compare")
 	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
 	b.appsOptions.register(flags)
@@ -141,18 +135,16 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	files := slices.DeleteFunc([]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile,
-		b.plansFile, b.recoveryFile}, isEmpty)
 	switch {
-	case len(files) > 0 && b.only.String()+b.loads.String() != "":
+	case len(b.recordings) > 0 && b.only.String()+b.loads.String() != "":
 		return nil, errors.New("-record chooses the parts and loads itself; remove -only and -load")
-	case len(files) > 1:
+	case len(b.recordings) > 1:
 		return nil, errors.New("use each of the -record flags in a separate run")
 	case b.appsOptions.members < 2:
 		return nil, errors.New("-members must be at least 2")
 	case o.record != "" && (b.only.String() == "" || !b.only.MatchString("capacity")):
 		return nil, errors.New("-record-capacity needs -only capacity")
-	case min(o.shards, o.users/roomSize, o.rate, o.burst, o.rounds) < 1 || b.duration <= 0:
+	case min(o.shards+1, o.users/roomSize, o.rate, o.burst, o.rounds) < 1 || b.duration <= 0:
 		return nil, fmt.Errorf("all numbers must be positive, and -users at least %d", roomSize)
 	}
 	return b, nil
@@ -205,7 +197,8 @@ func (b *bench) run(ctx context.Context) error {
 		{"groups", b.groups, false},
 		{"own", b.own, false},
 		{"users", b.users, true},
-		{"cold", b.cold, true},
+		{"small", b.small, true},
+		{"large", b.large, true},
 		{"points", b.points, true},
 		{"shapes", b.shapes, true},
 		{"flushing", b.flushing, true},

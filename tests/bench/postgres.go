@@ -42,7 +42,7 @@ type cluster struct {
 	url string
 }
 
-func startPostgres(ctx context.Context) (*cluster, error) {
+func startPostgres(ctx context.Context, settings ...string) (*cluster, error) {
 	bin, err := postgresBin()
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func startPostgres(ctx context.Context) (*cluster, error) {
 		return nil, err
 	}
 	pg := &cluster{dir: dir}
-	if err := pg.start(ctx, bin); err != nil {
+	if err := pg.start(ctx, bin, settings); err != nil {
 		return nil, errors.Join(err, pg.close())
 	}
 	return pg, nil
@@ -74,7 +74,7 @@ func postgresBin() (string, error) {
 	return "", errNoPostgres
 }
 
-func (pg *cluster) start(ctx context.Context, bin string) error {
+func (pg *cluster) start(ctx context.Context, bin string, settings []string) error {
 	as, err := pg.owner()
 	if err != nil {
 		return err
@@ -92,6 +92,7 @@ func (pg *cluster) start(ctx context.Context, bin string) error {
 	}
 	pg.cmd = exec.Command(filepath.Join(bin, "postgres"), "-D", data, "-k", pg.dir,
 		"-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1", "-c", "logging_collector=off")
+	pg.cmd.Args = append(pg.cmd.Args, settings...)
 	pg.cmd.SysProcAttr, pg.cmd.Dir = as, pg.dir
 	if err := pg.cmd.Start(); err != nil {
 		return err
@@ -186,7 +187,11 @@ func (pg *cluster) client(ctx context.Context, r *request, user string) (client,
 		sql = strings.Replace(sql, "?", "$"+strconv.Itoa(n), 1)
 	}
 	return client{close: disconnect, step: func(int) error {
-		rows, err := c.Query(ctx, sql, append([]any{user}, r.params()...)...)
+		params := r.params()
+		if r.user != "" {
+			params = append([]any{user}, params...)
+		}
+		rows, err := c.Query(ctx, sql, params...)
 		if err != nil {
 			return err
 		}

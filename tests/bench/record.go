@@ -107,6 +107,31 @@ func (b *bench) recordApps(ctx context.Context, path string) error {
 	return run.WriteApps(path)
 }
 
+// recordLarge measures the part large, and saves its figures.
+func (b *bench) recordLarge(ctx context.Context, path string) error {
+	return b.recordBesidePostgres(ctx, path, (*bench).large, b.largeRows)
+}
+
+// recordSmall measures the part small, and saves its figures.
+func (b *bench) recordSmall(ctx context.Context, path string) error {
+	return b.recordBesidePostgres(ctx, path, (*bench).small, nil)
+}
+
+func (b *bench) recordBesidePostgres(
+	ctx context.Context, path string, part func(*bench, context.Context) error, rows []int,
+) error {
+	version, err := postgresVersion(ctx)
+	if err != nil {
+		return err
+	}
+	run, err := b.runPart(ctx, part)
+	if err != nil {
+		return err
+	}
+	run.PostgreSQL, run.Seconds, run.Rows = version, b.duration.Seconds(), rows
+	return run.WriteRequestCosts(path)
+}
+
 // recordPlans measures the part plans, and saves its figures.
 func (b *bench) recordPlans(ctx context.Context, path string) error {
 	run, err := b.runPart(ctx, (*bench).plans)

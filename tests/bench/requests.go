@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // The rows that reads are measured on. Each user has ids from 0, in rooms that take turns.
@@ -24,12 +25,15 @@ const requestRounds = 5
 type request struct {
 	name    string
 	clients int
-	user    string // with a client's number appended
+	user    string // with a client's number appended; empty if the table has one owner
 	// sql is for KalamDB. shared is for the other databases, where all users have one table and
 	// the user is the first parameter.
 	sql, shared string
 	params      func() []any
-	rows        int // returned; 0 for an insert
+	rows        int                      // returned; 0 for an insert
+	withRoom    bool                     // a third column follows id and content
+	id          func(user string) string // returns the stock client's next request id; may be nil
+	warmUp      time.Duration            // of each peer
 }
 
 func simpleRequests() []request {
@@ -77,8 +81,12 @@ func (r *request) scan(rows driverRows) error {
 		id    int64
 		text  string
 	)
+	values := []any{&id, &text}
+	if r.withRoom {
+		values = append(values, new(string))
+	}
 	for ; rows.Next(); count++ {
-		if err := rows.Scan(&id, &text); err != nil {
+		if err := rows.Scan(values...); err != nil {
 			return err
 		}
 	}
@@ -157,16 +165,34 @@ func (b *bench) requests(ctx context.Context) (err error) {
 	return nil
 }
 
+// comparePeers keeps its connections for all rounds, because a new process of PostgreSQL must first
+// map the shared buffers.
 func (b *bench) comparePeers(ctx context.Context, r *request, peers []peer) error {
-	totals := make([]outcome, len(peers))
-	for range requestRounds {
+	clients, totals := make([][]client, len(peers)), make([]outcome, len(peers))
+	for i, p := range peers {
+		for n := range r.clients {
+			c, err := p.connect(ctx, r, fmt.Sprint(r.user, n))
+			if err != nil {
+				return err
+			}
+			defer c.close()
+			clients[i] = append(clients[i], client{step: c.step})
+		}
+	}
+	for round := range 1 + requestRounds {
 		for i, p := range peers {
-			o, err := drive(ctx, p.pid, r.clients, b.duration/requestRounds,
-				func(n int) (client, error) { return p.connect(ctx, r, fmt.Sprint(r.user, n)) })
+			d := b.duration / requestRounds
+			if round == 0 {
+				d = r.warmUp
+			}
+			o, err := drive(ctx, p.pid, r.clients, d,
+				func(n int) (client, error) { return clients[i][n], nil })
 			if err != nil {
 				return fmt.Errorf("%s%s: %w", p.prefix, r.name, err)
 			}
-			totals[i].addRound(o)
+			if round > 0 {
+				totals[i].addRound(o)
+			}
 		}
 	}
 	durability := "none"

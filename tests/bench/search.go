@@ -77,6 +77,11 @@ func (s *searchBench) insert(ctx context.Context, n int) error {
 	return err
 }
 
+func topTenSQL(table string) string {
+	return "SELECT id, content, MATCH (content) AGAINST ($1) AS score FROM " + table +
+		" WHERE MATCH (content) AGAINST ($1) ORDER BY score DESC LIMIT 10"
+}
+
 func (s *searchBench) compareSearches(ctx context.Context) (err error) {
 	pg, err := startPostgres(ctx)
 	if errors.Is(err, errNoPostgres) {
@@ -101,8 +106,7 @@ func (s *searchBench) compareSearches(ctx context.Context) (err error) {
 	}{{"word", 1, 5}, {"words", 3, 5}, {"sentence", 8, 1}} {
 		searches := demo.Searches(s.messages, 100, kind.words, kind.minLetters)
 		own := side{"kalamdb", s.server.PID(), func(n int) error {
-			_, err := s.db.Query(ctx, "SELECT id, content, MATCH (content) AGAINST ($1) AS score "+
-				"FROM bench.indexed WHERE MATCH (content) AGAINST ($1) ORDER BY score DESC LIMIT 10",
+			_, err := s.db.Query(ctx, topTenSQL("bench.indexed"),
 				strings.Join(searches[n%len(searches)], " "))
 			return err
 		}}

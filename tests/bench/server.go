@@ -70,6 +70,26 @@ func (s *server) dial(user string) (*blackbox.Wire, error) {
 	return blackbox.DialWire(s.host(), blackbox.Bearer(user, time.Now()), "")
 }
 
+// awaitRest waits until the server has used under 5% of a core for twice the given time. With 3 s,
+// that includes a check for flushes, and a turn of the full-text indexes.
+func (s *server) awaitRest(ctx context.Context, d time.Duration) error {
+	const steps = 6
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
+	defer cancel()
+	meter := cpuMeter{pids: []int{s.PID()}}
+	step := max(2*d/steps, 200*time.Millisecond)
+	for quiet := 0; quiet < steps; quiet++ {
+		used, err := meter.during(func() error { return retry.Sleep(ctx, step) })
+		if err != nil {
+			return fmt.Errorf("wait for the server's background work: %w", err)
+		}
+		if used > 0.05*float64(step.Microseconds()) {
+			quiet = -1
+		}
+	}
+	return nil
+}
+
 // start measures the binary's size, the time from exec to the first healthy answer, and the
 // memory of a server that does nothing.
 func (b *bench) start(ctx context.Context) (err error) {

@@ -25,6 +25,7 @@ type Capacity struct {
 	Route  string `json:"route"`
 	Nodes  int    `json:"nodes"`
 	Shards int    `json:"shards"`
+	Rate   int    `json:"rate"` // operations that were offered per second
 
 	Single  float64 `json:"single_us"`
 	All     float64 `json:"all_nodes_us"`
@@ -39,7 +40,7 @@ type Capacity struct {
 
 func compareCapacity(a, b Capacity) int {
 	return cmp.Or(cmp.Compare(a.Mix, b.Mix), cmp.Compare(b.Route, a.Route),
-		cmp.Compare(a.Shards, b.Shards), cmp.Compare(a.Nodes, b.Nodes))
+		cmp.Compare(a.Nodes, b.Nodes))
 }
 
 // ReadCapacity returns the measurements in a file.
@@ -51,7 +52,7 @@ func ReadCapacity(path string) (list []Capacity, err error) {
 	return list, err
 }
 
-// RecordCapacity adds a measurement to a file, replacing one of the same mix and cluster.
+// RecordCapacity adds a measurement to a file, replacing one of the same mix, route and size.
 func RecordCapacity(path string, m Capacity) error {
 	list, err := ReadCapacity(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -51,14 +51,22 @@ func TestRun_showsOnlyLatenciesAtTheStatedRate(t *testing.T) {
 
 func TestRun_AppTimes(t *testing.T) {
 	r := results.Run{Figures: map[string]float64{
-		"apps_insert": 250, "apps_plain": 16, "apps_pocketbase": 100, "apps_delivery": 1, "apps_activity": 1,
+		"apps_plain": 4, "apps_pocketbase": 25, "apps_delivery": 1, "apps_activity": 1,
 	}}
 	if _, err := r.AppTimes(); err == nil {
 		t.Error("a missing figure was not reported")
 	}
 	r.Add("apps_assistant", 1)
-	if got, err := r.AppTimes(); err != nil || got[0].Own != "4.0" || got[0].PocketBase != "25" {
+	if got, err := r.AppTimes(); err != nil || got[0].Own != 4 || got[0].Other != 25 {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestRun_WriteRequestCosts_needsEverySize(t *testing.T) {
+	r, path := results.Run{Rows: []int{600, 6000}}, filepath.Join(t.TempDir(), "run.json")
+	err := r.WriteRequestCosts(path)
+	if err == nil || !strings.Contains(err.Error(), "base_large_6000_default_last_50_p99") {
+		t.Errorf("got %v, want an error that names the figure", err)
 	}
 }
 

@@ -29,11 +29,12 @@ type Run struct {
 	Sysbench   string `json:"sysbench,omitempty"`
 	PocketBase string `json:"pocketbase,omitempty"`
 
-	// The flags -time, -million, -messages and -members of tests/bench.
+	// The flags -time, -million, -messages, -members and -rows of tests/bench.
 	Seconds  float64 `json:"seconds,omitempty"`
 	Million  int     `json:"million,omitempty"`
 	Messages int     `json:"messages,omitempty"`
 	Members  int     `json:"members,omitempty"`
+	Rows     []int   `json:"rows,omitempty"`
 
 	// Figures has the values by [Key], in the units that tests/bench prints.
 	Figures map[string]float64 `json:"figures"`
@@ -107,7 +108,7 @@ func (l *lookup) get(key string) float64 {
 	value := l.Figures[key]
 	if !(value > 0) || math.IsInf(value, 0) {
 		l.missing = errors.Join(l.missing,
-			fmt.Errorf("figure %s is missing or invalid (%v); run make bench-docs", key, value))
+			fmt.Errorf("figure %s is missing or invalid (%v); measure it again", key, value))
 		value = 1
 	}
 	l.used[key] = value

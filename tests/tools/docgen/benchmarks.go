@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -25,7 +27,7 @@ func runDescription(r results.Run) string {
 }
 
 func trialWarning(r results.Run) string {
-	if r.Seconds < 3 || r.Million < 1_000_000 && r.Members < 100 { // a run has one of the sizes
+	if r.Seconds < 3 || r.Million > 0 && r.Million < 1_000_000 || r.Members > 0 && r.Members < 100 {
 		return "**This was a shortened trial run. Don't rely on its figures.**\n"
 	}
 	return ""
@@ -102,13 +104,43 @@ func appsTable(root string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	list, err := run.AppCosts()
+	list, _ := run.AppCosts() // a stored run may lack the figures of newer loads
 	var lines []string
 	for _, c := range list {
-		lines = append(lines, strings.Join([]string{c.Label, c.Unit, c.Own, c.PocketBase}, "|"))
+		own, other, times := "not measured", "", ""
+		if c.Own > 0 {
+			own = results.Number(c.Own) + " " + c.Unit
+		}
+		if c.Own > 0 && c.Other > 0 {
+			other = fmt.Sprintf("%s: %s %s", c.Base, results.Number(c.Other), c.Unit)
+			times = results.Number(c.Own / c.Other)
+		}
+		lines = append(lines, strings.Join([]string{c.Label, own, other, times}, "|"))
 	}
-	return rows(2, "measurement|unit|KalamDB|PocketBase", lines...) +
+	return rows(1, "measurement|KalamDB|compared with|ratio", lines...) +
 		fmt.Sprintf("\n%s,\nwith PocketBase %s.\n", measuredOn(run), run.PocketBase) +
+		trialWarning(run), nil
+}
+
+// requestTable returns the table of the part large or small.
+func requestTable(path string) (string, error) {
+	run, err := results.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "These figures have not been measured yet.\n", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	list, err := run.RequestCosts()
+	var lines []string
+	var table string
+	for _, c := range list {
+		lines = append(lines, fmt.Sprintf("%s|%s|%s|%s; %s|**%s**|%s; %s", ifChanged(c.Table, &table),
+			c.Label, c.Base, results.Number(c.CPU), results.Number(c.BaseCPU),
+			results.Number(c.CPU/c.BaseCPU), results.Number(c.P99), results.Number(c.BaseP99)))
+	}
+	return rows(3, "table|request|compared with|CPU time, µs|ratio|p99, ms", lines...) +
+		fmt.Sprintf("\n%s,\nwith PostgreSQL %s.\n", measuredOn(run), run.PostgreSQL) +
 		trialWarning(run), err
 }
 
@@ -122,10 +154,10 @@ func appsSummary(root string) (string, error) {
 	var lines []string
 	for _, c := range list {
 		rival := "not measured"
-		if c.PocketBase != "" {
-			rival = c.PocketBase + " " + c.Unit
+		if c.Other > 0 {
+			rival = results.Number(c.Other) + " ms"
 		}
-		lines = append(lines, fmt.Sprintf("%s|%s %s|%s", c.Label, c.Own, c.Unit, rival))
+		lines = append(lines, fmt.Sprintf("%s|%s ms|%s", c.Label, results.Number(c.Own), rival))
 	}
 	table := rows(1, "the server's processor time for|KalamDB|PocketBase "+run.PocketBase, lines...)
 	if warning := trialWarning(run); warning != "" {

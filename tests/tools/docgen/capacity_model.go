@@ -85,14 +85,11 @@ func (l load) needs(measured []results.Capacity, bench results.Summary) []need {
 	return list
 }
 
-// chatsByNodes returns a route's measurements of the chat mix by the number of nodes, each with
-// the most shards that were measured.
+// chatsByNodes returns a route's measurements of the chat mix by the number of nodes.
 func chatsByNodes(measured []results.Capacity, route string) []results.Capacity {
 	list := slices.DeleteFunc(slices.Clone(measured), func(m results.Capacity) bool {
 		return m.Mix != "chat" || m.Route != route
 	})
-	slices.SortFunc(list, func(a, b results.Capacity) int {
-		return cmp.Or(cmp.Compare(a.Nodes, b.Nodes), cmp.Compare(b.Shards, a.Shards))
-	})
-	return slices.CompactFunc(list, func(a, b results.Capacity) bool { return a.Nodes == b.Nodes })
+	slices.SortFunc(list, func(a, b results.Capacity) int { return cmp.Compare(a.Nodes, b.Nodes) })
+	return list
 }

@@ -47,6 +47,14 @@ func figureBlocks(root string) (map[string][]block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.RecoveryFile, err)
 	}
+	large, err := requestTable(filepath.Join(root, results.LargeFile))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.LargeFile, err)
+	}
+	small, err := requestTable(filepath.Join(root, results.SmallFile))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.SmallFile, err)
+	}
 	return map[string][]block{
 		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
@@ -57,6 +65,7 @@ func figureBlocks(root string) (map[string][]block, error) {
 			{"run", runDescription(run)}, {"comparisons", comparisonTable(bench.Comparisons)},
 			{"measurements", measurementTable(bench.Measurements)}, {"retrieval", retrieval},
 			{"history", history}, {"apps", apps}, {"plans", plans}, {"recovery", recovery},
+			{"large", large}, {"small", small},
 		},
 		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
 		"README.md": {
@@ -122,11 +131,11 @@ func costTable(bench results.Summary) string {
 func capacityTable(measured []results.Capacity) string {
 	var lines []string
 	for _, m := range measured {
-		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f–%.1f)",
-			m.Mix, m.Route, m.Nodes, m.Shards, m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High))
+		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f–%.1f)", m.Mix,
+			m.Route, m.Nodes, m.Shards, m.Rate, m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High))
 	}
-	return rows(2, "mix|route|nodes|shards|one server (µs)|all nodes (µs)|busiest node (µs)|"+
-		"capacity (range)", lines...)
+	return rows(2, "mix|route|nodes|shards|operations/s|one server (µs)|all nodes (µs)|"+
+		"busiest node (µs)|capacity (range)", lines...)
 }
 
 // capacitySummary returns a table of the chat mix's ratios, or "" if there are none.

@@ -75,7 +75,6 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 
 var sample = []results.Capacity{
 	{Mix: "chat", Route: results.Random, Nodes: 9, Shards: 10, Busiest: 300, Ratio: 1},
-	{Mix: "chat", Route: results.Hint, Nodes: 9, Shards: 10, Busiest: 150, Ratio: 2},
 	{Mix: "chat", Route: results.Hint, Nodes: 9, Shards: 36, Busiest: 100, Ratio: 3},
 	{Mix: "chat", Route: results.Hint, Nodes: 3, Shards: 10, Busiest: 200, Ratio: 1.5},
 	{Mix: "read", Route: results.Hint, Nodes: 12, Shards: 10, Busiest: 50, Ratio: 6},
