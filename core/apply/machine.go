@@ -69,6 +69,8 @@ type Machine struct {
 	reads   command.Version          // newest format
 	barrier atomic.Uint32
 	alone   bool // no other node applies the same; see BeginJournals
+
+	loadingFilter atomic.Bool // a call of ShardsToRecall is reading the store
 }
 
 // shard is one shard's state, a cache of its partition.
@@ -296,6 +298,12 @@ func (m *Machine) grow(last ident.ShardID) error {
 			windows: make(map[ident.NodeID]*window), intents: make(map[command.Tx]*intent),
 			deps: make(map[ident.ShardID]clock.Seq)}
 		s.split.initial = m.db.Shards()
+		s.senders.bit, s.senders.highest = 1<<(id%shardsPerBlock), new([senderBuckets]atomic.Uint64)
+		if id%shardsPerBlock == 0 {
+			s.senders.block = newFilterBlock(last)
+		} else {
+			s.senders.block = (*old)[id-1].senders.block
+		}
 		m.shards.CompareAndSwap(old, new(append(slices.Clip(*old), s)))
 	}
 }

@@ -2,7 +2,6 @@ package apply
 
 import (
 	"encoding/binary"
-	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -42,9 +41,7 @@ func numberedOf(r *command.Request) (n numbered, ok bool) {
 	if !ok {
 		return n, false
 	}
-	h := fnv.New64a()
-	h.Write([]byte(client)) // a hash never returns an error
-	sum := h.Sum64()
+	sum := clientHash(client)
 	var key strings.Builder
 	key.WriteString(keyClients + senderOf(r.ID))
 	key.WriteByte(byte((sum ^ sum>>32) % clientBuckets))
@@ -95,6 +92,7 @@ func (s *shard) rememberNumbered(b *store.Batch, v *store.View, r *command.Reque
 }
 
 func (s *shard) putNumber(b *store.Batch, v *store.View, n numbered, hash uint64) error {
+	s.senders.addHash(mix(n.client))
 	others, _, err := b.Get(v, s.part, n.key)
 	if err != nil {
 		return err

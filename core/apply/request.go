@@ -35,7 +35,7 @@ func (s *shard) repeat(b *store.Batch, v *store.View, c *command.Command) (
 func (s *shard) repeatRecent(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
-	if !s.senders.mayHave(c.Request.ID) {
+	if !s.senders.mayHave(filterKeyOf(c.Request.ID)) {
 		return Outcome{}, false, nil
 	}
 	val, found, err := b.Get(v, s.part, requestKey(c.Request.ID))

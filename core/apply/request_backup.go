@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/core/command"
@@ -91,7 +90,7 @@ func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Comman
 
 func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []byte) error {
 	r, _ := parseRequest(val) // restoreRequests has checked its length
-	_, clientID, _ := strings.Cut(id[len(senderOf(id)):], "\x00")
+	_, clientID, _ := splitID(id)
 	if n, ok := numberedOf(&command.Request{ID: id, Numbered: command.IsNumbered(clientID)}); ok {
 		if err := s.restoreNumber(b, v, n, r.hash); err != nil {
 			return err

@@ -1,35 +1,99 @@
 package apply
 
 import (
+	"encoding/binary"
+	"hash/fnv"
 	"hash/maphash"
-	"math"
+	"math/bits"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
+// A request may have been recorded in any shard, but nearly all requests are new. Two tests in
+// memory rule out a shard without reading the store:
+//
+//   - A Bloom filter has the shard's senders. For numbered requests it has their clients instead,
+//     each of which writes for one owner, and so to one shard.
+//   - For other requests, whose ids usually increase, the shard keeps the highest id of each
+//     bucket of senders.
+//
+// The filters of 32 shards are interleaved, one bit of each word for each shard, so a lookup reads
+// three words for all of them. A filter that is too full only costs reads of its own shard.
+//
+// Invariant: a request is added before its record or its client's number can be read, or else the
+// shard is marked as loading, and matches every request. Nothing is ever removed, so the filter is
+// also valid for old views. A start or a snapshot loads a bounded number of keys, and lookups load
+// the rest in steps of that size.
+//
+// Looking only in the shards that a statement writes to would be wrong: the first copy of a
+// procedure call may have read other rows, and written for another owner.
+
 const (
-	senderBits    = 1 << 16
+	shardsPerBlock = 32
+	// The blocks of a new Machine share filterWords, but each gets at least minBlockWords. That is
+	// 2 MiB up to 256 shards, and 8 KiB a shard from there on.
+	filterWords   = 1 << 19
+	minBlockWords = 1 << 16
 	senderBuckets = 1 << 10
-	// maxLoadedSenders bounds the time that a shard takes to load. With more senders, its filter
-	// matches every request.
-	maxLoadedSenders = 4096
+	// loadStepKeys is the number of buckets, clients and senders that one step of loading reads.
+	loadStepKeys = 1024
+
 	// firstStatement follows the sender in the id of a request's first statement.
 	firstStatement = "1\x00"
+	// numberedPrefix starts the ids that command.IsNumbered accepts.
+	numberedPrefix = "kalam-seq:"
 )
 
-// senders tells without reading the store that a shard has no record of a request, which is true
-// of nearly all. It has two tests. A single-hash Bloom filter rules out senders who write to other
-// shards. And for clients whose ids increase, it knows the highest id of each bucket of senders.
-//
-// Invariant: a request is added before its record can be read. A snapshot stores its records
-// before load adds them, but the shard is not readable until then. Nothing is ever removed, so the
-// filter is also valid for old views. It is safe for concurrent use.
+// filterBlock has the Bloom filters of shardsPerBlock consecutive shards.
+type filterBlock struct {
+	words   []atomic.Uint32
+	loading atomic.Uint32 // the shards whose filters are incomplete
+}
+
+func newFilterBlock(last ident.ShardID) *filterBlock {
+	size := max(minBlockWords, filterWords/(int(last)/shardsPerBlock+1))
+	return &filterBlock{words: make([]atomic.Uint32, size)}
+}
+
+// wordsOf returns the words that have the bits of a hash.
+func (b *filterBlock) wordsOf(hash uint64) (words [3]*atomic.Uint32) {
+	for i := range words {
+		words[i] = &b.words[(hash>>(21*i)%(1<<21))*uint64(len(b.words))>>21]
+	}
+	return words
+}
+
+// match returns the shards that may have a request, as bits.
+func (b *filterBlock) match(k filterKey) uint32 {
+	shards := b.loading.Load() // first, because loading may end during the lookup
+	if k.client != k.record {
+		shards |= b.matchHash(k.client)
+	}
+	return shards | b.matchHash(k.record)
+}
+
+func (b *filterBlock) matchHash(hash uint64) uint32 {
+	words := b.wordsOf(hash)
+	shards := words[0].Load()
+	if shards != 0 { // else two cache misses are saved
+		shards &= words[1].Load() & words[2].Load()
+	}
+	return shards
+}
+
+// senders is the filter of one shard. It is safe for concurrent use.
 type senders struct {
-	words   [senderBits / 64]atomic.Uint64
-	highest [senderBuckets]atomic.Uint64 // rank among the first statements of requests
+	block   *filterBlock
+	bit     uint32
+	highest *[senderBuckets]atomic.Uint64 // rank among the first statements of requests
+
+	mu   sync.Mutex // guards next, and changes of the shard's bit in block.loading
+	next *string    // the key at which loading continues; nil if it is complete
 }
 
 var senderSeed = maphash.MakeSeed()
@@ -44,21 +108,48 @@ func senderOf(id string) string {
 	return ""
 }
 
-// filterKey is where a request id is in a senders.
-type filterKey struct {
-	word    *atomic.Uint64
-	mask    uint64
-	highest *atomic.Uint64
-	rank    uint64 // 0, which no bucket is below, for all but first statements
+// splitID splits a request's id into the sender with the statement's number, and the client's id.
+func splitID(id string) (head, own string, ok bool) {
+	sender := senderOf(id)
+	_, own, ok = strings.Cut(id[len(sender):], "\x00")
+	return id[:len(id)-len(own)], own, ok && sender != ""
 }
 
-func (s *senders) key(id string) filterKey {
+// clientPrefix returns a request's id up to the first colon after numberedPrefix. That is the
+// client of a numbered request, unless its name has a colon. Unlike with a client, all ids in one
+// range of keys have the same prefix.
+func clientPrefix(id string) (prefix string, ok bool) {
+	_, own, _ := splitID(id)
+	rest, numbered := strings.CutPrefix(own, numberedPrefix)
+	name, _, found := strings.Cut(rest, ":")
+	return id[:len(id)-len(rest)+len(name)], numbered && found
+}
+
+// clientHash returns the hash by which a client's number is stored.
+func clientHash(client string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(client)) // a hash never returns an error
+	return h.Sum64()
+}
+
+// mix spreads the bits of a clientHash, whose values are close for similar names.
+func mix(hash uint64) uint64 { return maphash.Comparable(senderSeed, hash) }
+
+// filterKey is where a request id is in the filters.
+type filterKey struct {
+	record uint64 // the hash of its sender or clientPrefix
+	client uint64 // the hash of its client, or record if it has none
+	rank   uint64 // 0, which no bucket is below, for all but first statements without a client
+}
+
+func filterKeyOf(id string) filterKey {
+	if prefix, ok := clientPrefix(id); ok {
+		client, _, _ := command.SplitNumber(id)
+		return filterKey{record: mix(clientHash(prefix)), client: mix(clientHash(client))}
+	}
 	sender := senderOf(id)
 	hash := maphash.String(senderSeed, sender)
-	bit := hash % senderBits
-	k := filterKey{
-		word: &s.words[bit/64], mask: 1 << (bit % 64), highest: &s.highest[hash%senderBuckets],
-	}
+	k := filterKey{record: hash, client: hash}
 	if own, first := strings.CutPrefix(id[len(sender):], firstStatement); first && sender != "" {
 		k.rank = rank(own)
 	}
@@ -86,60 +177,147 @@ func rank(id string) (n uint64) {
 	return n
 }
 
-// add is called by one goroutine at a time.
-func (s *senders) add(id string) {
-	k := s.key(id)
-	if k.word.Load()&k.mask == 0 {
-		k.word.Or(k.mask)
-	}
-	if k.rank > k.highest.Load() {
-		k.highest.Store(k.rank)
-	}
-}
-
-func (s *senders) mayHave(id string) bool {
-	k := s.key(id)
-	return k.word.Load()&k.mask != 0 && k.rank <= k.highest.Load()
-}
-
-// load adds the requests in p. It reads up to two records of each sender.
-func (s *senders) load(v *store.View, p store.Partition) error {
-	records := v.Cursor(p, []byte(keyRequest))
-	defer records.Close()
-	from := ""
-	for range maxLoadedSenders {
-		if records.Seek(store.Range{Lo: []byte(from)}); !records.Next() {
-			return records.Err()
+func (s *senders) addHash(hash uint64) {
+	for _, word := range s.block.wordsOf(hash) {
+		if word.Load()&s.bit == 0 {
+			word.Or(s.bit)
 		}
-		id := string(records.Key())
+	}
+}
+
+// add adds the record of a request.
+func (s *senders) add(id string) {
+	k := filterKeyOf(id)
+	s.addHash(k.record)
+	highest := &s.highest[k.record%senderBuckets]
+	for old := highest.Load(); k.rank > old && !highest.CompareAndSwap(old, k.rank); {
+		old = highest.Load()
+	}
+}
+
+// addStored adds a key of the shard's own partition, if it is a record or a bucket of clients.
+func (s *senders) addStored(key string, val []byte) {
+	if id, ok := strings.CutPrefix(key, keyRequest); ok {
 		s.add(id)
-		sender := senderOf(id)
-		if from = id + "\x00"; sender == "" {
+	} else if strings.HasPrefix(key, keyClients) {
+		for ; len(val) >= clientSize; val = val[clientSize:] {
+			s.addHash(mix(binary.BigEndian.Uint64(val)))
+		}
+	}
+}
+
+func (s *senders) isLoading() bool { return s.block.loading.Load()&s.bit != 0 }
+
+func (s *senders) mayHave(k filterKey) bool {
+	return s.isLoading() ||
+		s.block.match(k)&s.bit != 0 && k.rank <= s.highest[k.record%senderBuckets].Load()
+}
+
+// load begins to add the requests in p, whose keys were stored without being added.
+func (s *senders) load(v *store.View, p store.Partition) error {
+	from := new(keyClients)
+	s.mu.Lock()
+	s.next = from
+	s.block.loading.Or(s.bit)
+	s.mu.Unlock()
+	return s.loadStep(v, p, from)
+}
+
+// resumeLoad takes the next step of loading, if there is one.
+func (s *senders) resumeLoad(db *store.DB, p store.Partition) error {
+	s.mu.Lock()
+	from := s.next
+	s.mu.Unlock()
+	if from == nil {
+		return nil
+	}
+	v := db.View() // after reading next, so that it has the snapshot that is being loaded
+	defer v.Release()
+	return s.loadStep(v, p, from)
+}
+
+func (s *senders) loadStep(v *store.View, p store.Partition, from *string) error {
+	next, err := s.addFrom(v, p, *from)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil && s.next == from { // else loading has begun again
+		if s.next = next; next == nil {
+			s.block.loading.And(^s.bit)
+		}
+	}
+	return err
+}
+
+// addFrom adds the buckets of clients and then the records, starting at a key. It returns the key
+// to continue at, or nil at the end.
+func (s *senders) addFrom(v *store.View, p store.Partition, from string) (*string, error) {
+	keys := v.Cursor(p, nil)
+	defer keys.Close()
+	for range loadStepKeys {
+		keys.Seek(store.Range{Lo: []byte(from), Hi: []byte(afterPrefix(from[:1]))})
+		if !keys.Next() {
+			if keys.Err() != nil || from >= keyRequest {
+				return nil, keys.Err()
+			}
+			from = keyRequest
 			continue
 		}
-		first := sender + firstStatement
-		records.Seek(store.Range{Lo: []byte(first), Hi: []byte(afterPrefix(first)), Reverse: true})
-		if records.Next() {
-			s.add(string(records.Key()))
-		} else if err := records.Err(); err != nil {
-			return err
+		key := string(keys.Key())
+		s.addStored(key, keys.Value())
+		id, isRecord := strings.CutPrefix(key, keyRequest)
+		if from = key + "\x00"; !isRecord {
+			continue
 		}
-		from = afterPrefix(sender)
+		// Skip the records that have the same bits.
+		head, own, ok := splitID(id)
+		if prefix, numbered := clientPrefix(id); numbered {
+			from = keyRequest + afterPrefix(prefix+":")
+		} else if ok && !strings.HasPrefix(own, numberedPrefix) {
+			if from = keyRequest + head + numberedPrefix; own > numberedPrefix {
+				from = keyRequest + afterPrefix(head)
+			}
+			keys.Seek(store.Range{Lo: []byte(key), Hi: []byte(from), Reverse: true})
+			if !keys.Next() {
+				return &key, keys.Err()
+			}
+			s.addStored(string(keys.Key()), nil) // the last one has the highest rank
+		}
 	}
-	for i := range s.words {
-		s.words[i].Store(math.MaxUint64)
-	}
-	for i := range s.highest {
-		s.highest[i].Store(math.MaxUint64)
-	}
-	return nil
+	return &from, nil
 }
 
-// afterPrefix returns the first key after all that start with prefix, whose last byte is zero.
-func afterPrefix(prefix string) string { return prefix[:len(prefix)-1] + "\x01" }
+// afterPrefix returns the first key after all that start with prefix, which ends in ASCII.
+func afterPrefix(prefix string) string {
+	last := len(prefix) - 1
+	return prefix[:last] + string(rune(prefix[last]+1))
+}
 
 // MayRecall reports whether [Recall] can find a request id in a shard, as of any view that was
 // taken before the call. It is safe for concurrent use.
 func (m *Machine) MayRecall(shard ident.ShardID, id string) bool {
-	return int(shard) < len(m.all()) && m.all()[shard].senders.mayHave(id)
+	return int(shard) < len(m.all()) && m.all()[shard].senders.mayHave(filterKeyOf(id))
+}
+
+// ShardsToRecall returns the shards for which [Machine.MayRecall] is true, in order. It may read
+// the store to complete a shard's filter. It is safe for concurrent use.
+func (m *Machine) ShardsToRecall(id string) (shards []ident.ShardID) {
+	k, all := filterKeyOf(id), m.all()
+	var loading *shard
+	for first := 0; first < len(all); first += shardsPerBlock {
+		for set := all[first].senders.block.match(k); set != 0; set &= set - 1 {
+			i := first + bits.TrailingZeros32(set)
+			if i >= len(all) || !all[i].senders.mayHave(k) {
+				continue
+			}
+			if shards = append(shards, all[i].id); all[i].senders.isLoading() {
+				loading = all[i]
+			}
+		}
+	}
+	if loading != nil && m.loadingFilter.CompareAndSwap(false, true) {
+		defer m.loadingFilter.Store(false)
+		// After an error the shard still matches, and one damaged shard must not fail all writes.
+		_ = loading.senders.resumeLoad(m.db, loading.part)
+	}
+	return shards
 }

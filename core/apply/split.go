@@ -2,7 +2,6 @@ package apply
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -159,7 +158,7 @@ func (m *Machine) stepSplit(b *store.Batch, v *store.View, s *shard, c *command.
 		if x.Count == 0 {
 			x.Count, x.Born = step.State.Count, seq
 			s.tops, s.oldestRequest = newTops(), 0
-			err = errors.Join(s.senders.load(v, s.part), s.loadJournal(v, m.writers()))
+			err = s.loadJournal(v, m.writers())
 		}
 	case command.SplitPruned:
 		x.Phase = store.SplitIdle

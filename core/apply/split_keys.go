@@ -95,6 +95,7 @@ func (s *shard) editOwnKeys(b *store.Batch, step *command.Split) error {
 	}
 	for _, p := range step.Pairs {
 		if string(p.Key) != keyBooks {
+			s.senders.addStored(string(p.Key), p.Value)
 			b.Put(s.part, p.Key, p.Value)
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"hash/fnv"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -94,9 +95,10 @@ func errorOf(recorded []byte) error {
 func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 	var failed error
 	asked := request.with(nil)
-	for s := ident.SystemShard; s <= w.DB.Layout().Last(); s++ {
-		mayBeHere := w.Log.Holds(s) && (request.Numbered || w.Machine.MayRecall(s, request.id))
-		if !mayBeHere && !remoteshard.InView(v, s) {
+	shards := append(w.Machine.ShardsToRecall(request.id), remoteshard.ShardsInView(v)...)
+	slices.Sort(shards)
+	for _, s := range slices.Compact(shards) {
+		if s > w.DB.Layout().Last() || !w.Log.Holds(s) && !remoteshard.InView(v, s) {
 			continue
 		}
 		part, err := w.Machine.Partition(s)

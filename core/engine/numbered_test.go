@@ -77,6 +77,22 @@ func TestNumbered_keepsTheLatestClients(t *testing.T) {
 	sendNumbered(t, f.DB, enginetest.Alice, "device0", 1, insert(0), fault.DuplicateKey) // it was forgotten
 }
 
+func TestNumbered_costsTheSameWithManyShards(t *testing.T) {
+	allocations := func(shards int) float64 {
+		f := enginetest.New(t, "", engine.Options{Storage: engine.Memory, Shards: shards})
+		f.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT AUTO_INCREMENT PRIMARY KEY)")
+		defer f.Close()
+		n := 0
+		return testing.AllocsPerRun(500, func() {
+			n++
+			sendNumbered(t, f.DB, enginetest.Alice, "device", n, "INSERT INTO app.t VALUES (NULL)", "")
+		})
+	}
+	if few, many := allocations(10), allocations(300); many > 1.5*few {
+		t.Errorf("a write allocates %v times with 10 shards, and %v times with 300", few, many)
+	}
+}
+
 func TestNumbered_forgottenWithTheUser(t *testing.T) {
 	t.Parallel()
 	for _, remove := range []string{"DROP USER 'alice'", "ERASE USER 'alice'"} {

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,9 +20,12 @@ func (b *bench) record(id string) {
 }
 
 func TestMachine_MayRecallEveryRecordedRequest(t *testing.T) {
-	for _, senders := range []int{20, 5000} { // fewer and more than a shard loads
+	for _, senders := range []int{20, 1000} { // fewer and more keys than a start loads
 		b := newBench(t)
 		ids := []string{"", "plain", "u1", "u1\x00", "u1\x00x", "u1\x00\x01", "u1\x00\x00"}
+		for _, own := range []string{"a", "kalam-seq:a", "kalam-seq:a:1", "kalam-seq:a:1:2", "kalam-seq:b:1"} {
+			ids = append(ids, "u9\x00\x001\x00"+own, "u9\x00\x002\x00"+own)
+		}
 		for i := range senders {
 			ids = append(ids, fmt.Sprintf("u%d\x00\x001\x00r", i), fmt.Sprintf("u%d\x00\x002\x00r", i), fmt.Sprintf("app\x00u%d\x001\x00r", i))
 		}
@@ -29,10 +33,14 @@ func TestMachine_MayRecallEveryRecordedRequest(t *testing.T) {
 			b.record(id)
 		}
 		for _, when := range []string{"before", "after"} {
-			for _, id := range ids {
-				if !b.machine.MayRecall(shard, id) || b.machine.MayRecall(shard+1, id) {
-					t.Fatalf("%d senders, %s a restart: %q is not expected in its shard alone", senders, when, id)
+			for _, id := range slices.Repeat(ids, 2) { // the first round completes the filter
+				if got := b.machine.ShardsToRecall(id); len(got) != 1 || got[0] != shard {
+					t.Fatalf("%d senders, %s a restart: %q is expected in shards %v", senders, when, id, got)
 				}
+			}
+			if b.machine.MayRecall(shard, "new\x00\x001\x00kalam-seq:a:1") &&
+				b.machine.MayRecall(shard, "new\x00\x001\x00kalam-seq:b:1") {
+				t.Errorf("%d senders, %s a restart: the filter matches new clients", senders, when)
 			}
 			b.open(replica.Options{})
 		}

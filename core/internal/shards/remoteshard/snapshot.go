@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -211,6 +212,14 @@ func (s *Shards) ViewWithin(limit time.Duration, shard ident.ShardID) (*store.Vi
 func InView(v *store.View, shard ident.ShardID) bool {
 	j, _ := v.Remote().(*joined)
 	return j != nil && j.byShard[shard] != nil
+}
+
+// ShardsInView returns the shards for which InView is true, in no order.
+func ShardsInView(v *store.View) []ident.ShardID {
+	if j, _ := v.Remote().(*joined); j != nil {
+		return slices.Collect(maps.Keys(j.byShard))
+	}
+	return nil
 }
 
 // IsLost reports whether a read of a view has failed because one of its snapshots is gone.
