@@ -22,6 +22,7 @@ var checks = []struct {
 	{"damage", damage},
 	{"nodes", nodes},
 	{"shards", shards},
+	{"shard count", shardCount},
 	{"zones", zones},
 	{"files", storedFiles},
 	{"disk", disk},
