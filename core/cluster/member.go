@@ -158,8 +158,11 @@ func (m *Member) greetingLocked() Greeting {
 }
 
 // Answer takes the greeting of another node and returns this one's, or why it may
-// not take part.
+// not take part. A node that has no directory yet only asks for the number of shards.
 func (m *Member) Answer(theirs Greeting) (Greeting, error) {
+	if theirs.Directory == "" && theirs.Cluster == "" && m.Rejected() == nil {
+		return m.Greeting(), nil
+	}
 	stamp, seen := m.standing.stampsFor(theirs.Node)
 	m.checkStamps(&theirs)
 	m.takeReport(&theirs)

@@ -141,6 +141,9 @@ func (e *Engine) Holders(s ident.ShardID) []cluster.Node { return e.self.Holders
 // tables. The lowest is ident.SystemShard.
 func (e *Engine) LastShard() ident.ShardID { return e.db.Layout().Last() }
 
+// InitialShards returns the number of user shards that the database was created with.
+func (e *Engine) InitialShards() int { return e.db.Shards() }
+
 // CaughtUp reports whether this node is in contact with the leader of the system shard,
 // and has caught up with the leaders of its shards, either now or within the last
 // Cluster.QuorumTimeout. It queries the leaders and waits up to one second. A

@@ -126,6 +126,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	e.db, e.disk, e.room, e.flowsOpen = s.DB, s.Disk, s.Room, make(chan struct{})
 	e.memory = memory.NewBudget(opts.MemoryLimits)
 	e.issuers = issuers
+	e.showSetting("storage.shards", e.db.Shards())
 	if err := e.start(); err != nil {
 		return nil, errors.Join(err, e.Close())
 	}

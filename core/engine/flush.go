@@ -30,21 +30,26 @@ func (e *Engine) resolveKeepRows(ctx context.Context) error {
 		return err
 	}
 	e.opts.Flush.KeepRows = rows
-	if settings := e.opts.Settings; settings != nil {
-		e.opts.Settings = func() [][]value.Value { return withKeepRows(settings(), rows) }
-	}
+	e.showSetting("flush.keep_rows", rows)
 	return nil
 }
 
-func withKeepRows(settings [][]value.Value, rows int) [][]value.Value {
-	settings = slices.Clone(settings)
-	for i, s := range settings {
-		if s[0].Str() == "flush.keep_rows" {
-			settings[i] = slices.Clone(s)
-			settings[i][1] = value.NewText(strconv.Itoa(rows))
-		}
+// showSetting makes system.settings show the value in use. Call it before openStatements.
+func (e *Engine) showSetting(name string, inUse int) {
+	configured := e.opts.Settings
+	if configured == nil {
+		return
 	}
-	return settings
+	e.opts.Settings = func() [][]value.Value {
+		settings := slices.Clone(configured())
+		for i, s := range settings {
+			if s[0].Str() == name {
+				settings[i] = slices.Clone(s)
+				settings[i][1] = value.NewText(strconv.Itoa(inUse))
+			}
+		}
+		return settings
+	}
 }
 
 // defaultKeepRows returns the database's default, and stores one if it has never had a table. The

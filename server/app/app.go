@@ -233,6 +233,12 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	}
 	engineOpts.Signup, engineOpts.Deny = signup, s.config.Signup.Deny
 	engineOpts.MySQLExact = s.config.MySQL.Exact
+	if engineOpts.Shards == 0 && engineOpts.Cluster != nil {
+		engineOpts.Shards, err = chooseShards(dataDir(s.config), engineOpts.Cluster, s.log)
+		if err != nil {
+			return err
+		}
+	}
 	db, err := engine.Open(dataDir(s.config), engineOpts)
 	if err != nil {
 		return err

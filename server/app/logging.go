@@ -92,7 +92,7 @@ func (s *server) banner(opts Options, opened time.Duration) {
 		"go", b.Go, "pid", os.Getpid())
 	s.log.Info("storage", "data_dir", s.db.Dir(), "engine", s.config.Storage.Engine,
 		"size", sizeText, "durability", s.config.Storage.Durability,
-		"shards", s.config.Storage.Shards, "opened_in", opened.Round(time.Millisecond).String())
+		"shards", s.db.InitialShards(), "opened_in", opened.Round(time.Millisecond).String())
 	if file := opts.Config.File; file != "" {
 		s.log.Info("config", "file", file)
 	}

@@ -32,7 +32,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 		interval = c.Storage.SyncInterval
 	}
 	return engine.Options{
-		Storage: engine.Storage(c.Storage.Engine), Shards: c.Storage.Shards,
+		Storage: engine.Storage(c.Storage.Engine), Shards: configuredShards(c),
 		CacheBytes: int64(c.Storage.CacheSize()), SyncInterval: interval,
 		Reserve: int64(c.Storage.Reserve),
 		Redis: rediskv.Options{

@@ -135,6 +135,8 @@ func logins(t *testing.T, c *cluster.Cluster) {
 
 func health(t *testing.T, c *cluster.Cluster) {
 	for _, n := range c.Nodes {
+		testkit.WantRows(t, c.Root(n.ID),
+			"SELECT value FROM system.settings WHERE name = 'storage.shards'", []string{"12"})
 		testkit.Eventually(t, "all nodes have heard each other", func() bool {
 			var h struct {
 				Status string
@@ -143,7 +145,7 @@ func health(t *testing.T, c *cluster.Cluster) {
 				Shards []struct{ Leader int }
 			}
 			err := json.Unmarshal(get(t, n, "/v1/api/cluster/health"), &h)
-			if err != nil || h.Node != n.ID || len(h.Nodes) != 3 || len(h.Shards) != 12 {
+			if err != nil || h.Node != n.ID || len(h.Nodes) != 3 || len(h.Shards) != 14 {
 				t.Fatalf("node %d: %+v, %v", n.ID, h, err)
 			}
 			return h.Status == "healthy"
@@ -286,7 +288,7 @@ func strangers(t *testing.T, c *cluster.Cluster) {
 		{"another number of shards", "storage.data_dir = \"fewer\"\nstorage.shards = 3",
 			"set storage.shards to the same value on all nodes"},
 		{"another's data directory",
-			fmt.Sprintf("storage.data_dir = %q\nstorage.shards = 10", third.DataDir()+"-copy"),
+			fmt.Sprintf("storage.data_dir = %q", third.DataDir()+"-copy"),
 			"belongs to node 3, not 2"},
 	}
 	for _, tt := range tests {
