@@ -128,9 +128,11 @@ func TestExamine(t *testing.T) {
 			want: []string{"soon nodes: The nodes are running different releases",
 				"hint nodes: The cluster has 4"}},
 		{name: "a shard for each node", rows: map[string][][]string{
-			"SELECT node FROM system.nodes": make([][]string, 5), "SELECT shard FROM": make([][]string, 5)}},
+			"SELECT node FROM system.nodes": make([][]string, 5),
+			"SELECT shard FROM":             make([][]string, 5)}},
 		{name: "too few shards", rows: map[string][][]string{
-			"SELECT node FROM system.nodes": make([][]string, 9), "SELECT shard FROM": make([][]string, 10)},
+			"SELECT node FROM system.nodes": make([][]string, 9),
+			"SELECT shard FROM":             make([][]string, 10)},
 			want: []string{"hint shard count: The 9 nodes can't share the load of 10 user shards"}},
 		{name: "replicas in different zones", rows: map[string][][]string{
 			"zone FROM system.nodes":      {{"1", "a"}, {"2", "b"}, {"3", "c"}, {"4", "a"}, {"5", "b"}},

@@ -24,7 +24,8 @@ func TestMachine_ShardsToRecall_idleClients(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	db, err := store.Open("", store.Options{Engine: store.Memory, Shards: 100, OpenEngine: memkv.Open})
+	db, err := store.Open("",
+		store.Options{Engine: store.Memory, Shards: 100, OpenEngine: memkv.Open})
 	check(err)
 	defer db.Close()
 	n := &splitNode{t: t, db: db}
@@ -53,7 +54,8 @@ func TestMachine_ShardsToRecall_idleClients(t *testing.T) {
 		key := fmt.Appendf(nil, "nu%d\x00\x00b", i)
 		bucket := append(binary.BigEndian.AppendUint64(h.Sum(nil), 7), make([]byte, 8)...)
 		if i < clients {
-			backup = append(backup, command.Pair{Key: key, Value: append(make([]byte, 8), bucket...)})
+			withSeq := append(make([]byte, 8), bucket...)
+			backup = append(backup, command.Pair{Key: key, Value: withSeq})
 		} else {
 			copied = append(copied, command.Pair{Key: key, Value: bucket})
 		}

@@ -85,7 +85,7 @@ func TestNumbered_costsTheSameWithManyShards(t *testing.T) {
 		n := 0
 		return testing.AllocsPerRun(500, func() {
 			n++
-			sendNumbered(t, f.DB, enginetest.Alice, "device", n, "INSERT INTO app.t VALUES (NULL)", "")
+			sendNumbered(t, f.DB, enginetest.Alice, "a", n, "INSERT INTO app.t VALUES (NULL)", "")
 		})
 	}
 	if few, many := allocations(10), allocations(300); many > 1.5*few {

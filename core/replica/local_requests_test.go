@@ -23,7 +23,9 @@ func TestMachine_MayRecallEveryRecordedRequest(t *testing.T) {
 	for _, senders := range []int{20, 1000} { // fewer and more keys than a start loads
 		b := newBench(t)
 		ids := []string{"", "plain", "u1", "u1\x00", "u1\x00x", "u1\x00\x01", "u1\x00\x00"}
-		for _, own := range []string{"a", "kalam-seq:a", "kalam-seq:a:1", "kalam-seq:a:1:2", "kalam-seq:b:1"} {
+		for _, own := range []string{
+			"a", "kalam-seq:a", "kalam-seq:a:1", "kalam-seq:a:1:2", "kalam-seq:b:1",
+		} {
 			ids = append(ids, "u9\x00\x001\x00"+own, "u9\x00\x002\x00"+own)
 		}
 		for i := range senders {
@@ -35,7 +37,7 @@ func TestMachine_MayRecallEveryRecordedRequest(t *testing.T) {
 		for _, when := range []string{"before", "after"} {
 			for _, id := range slices.Repeat(ids, 2) { // the first round completes the filter
 				if got := b.machine.ShardsToRecall(id); len(got) != 1 || got[0] != shard {
-					t.Fatalf("%d senders, %s a restart: %q is expected in shards %v", senders, when, id, got)
+					t.Fatalf("%d senders, %s a restart: %q is in %v", senders, when, id, got)
 				}
 			}
 			if b.machine.MayRecall(shard, "new\x00\x001\x00kalam-seq:a:1") &&

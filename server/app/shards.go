@@ -54,11 +54,12 @@ func chooseShards(dir string, c *engine.Cluster, log *slog.Logger) (int, error) 
 			return shards, err
 		}
 		if round%askShardsLogged == 0 {
-			log.Info("waiting for the other nodes of the cluster", "node", c.Node, "missing", missing)
+			log.Info("waiting for the other nodes of the cluster", "node", c.Node,
+				"missing", missing)
 		}
 		if retry.Sleep(ctx, askShardsEvery) != nil {
-			return 0, fault.New(fault.NoQuorum, "too few nodes are responding to start the cluster: "+
-				"%s; start them, or increase cluster.start_timeout", missing)
+			return 0, fault.New(fault.NoQuorum, "too few nodes are responding to start the "+
+				"cluster: %s; start them, or increase cluster.start_timeout", missing)
 		}
 	}
 }

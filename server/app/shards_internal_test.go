@@ -42,7 +42,9 @@ func TestAskShards(t *testing.T) {
 				c.Node = c.Nodes[i].ID
 			}
 		}
-		c.Greet = func(_ context.Context, to cluster.Node, _ cluster.Greeting) (cluster.Greeting, error) {
+		c.Greet = func(_ context.Context, to cluster.Node, _ cluster.Greeting) (
+			cluster.Greeting, error,
+		) {
 			return tt.nodes[to.ID-1].Greeting, tt.nodes[to.ID-1].err
 		}
 		got, _, err := askShards(t.Context(), c)

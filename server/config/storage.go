@@ -84,8 +84,8 @@ var storageSettings = []Setting{
 	{Section: "storage", Key: "shards", Default: "10", Min: 1, Max: 1024,
 		Doc: "Number of shards that users are spread across, before any split. It can't be " +
 			"changed after the data directory is created. If it is not set, an existing directory " +
-			"keeps its number, a joining node takes its cluster's, and a new cluster gets four for " +
-			"each of cluster.nodes, but at least 10.",
+			"keeps its number, a joining node takes its cluster's, and a new cluster gets four " +
+			"for each of cluster.nodes, but at least 10.",
 		field: func(c *Config) any { return &c.Storage.Shards }},
 	{Section: "storage", Key: "reserve", Default: "64MiB",
 		Doc: "Size of a reserve file in the data directory. The server deletes the file when the " +
