@@ -2,8 +2,8 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -47,13 +47,13 @@ func (e *Engine) resolveFlushDefaults(ctx context.Context) error {
 	if p.IdleTime < 0 {
 		p.IdleTime = time.Duration(seconds) * time.Second
 	}
-	e.showSetting("flush.keep_rows", strconv.Itoa(p.KeepRows))
-	e.showSetting("flush.idle_time", p.IdleTime.String())
+	e.showSetting("flush.keep_rows", p.KeepRows)
+	e.showSetting("flush.idle_time", p.IdleTime)
 	return err
 }
 
-// showSetting replaces a setting's value in system.settings.
-func (e *Engine) showSetting(name, text string) {
+// showSetting makes system.settings show the value in use. Call it before openStatements.
+func (e *Engine) showSetting(name string, inUse any) {
 	configured := e.opts.Settings
 	if configured == nil {
 		return
@@ -63,7 +63,7 @@ func (e *Engine) showSetting(name, text string) {
 		for i, s := range settings {
 			if s[0].Str() == name {
 				settings[i] = slices.Clone(s)
-				settings[i][1] = value.NewText(text)
+				settings[i][1] = value.NewText(fmt.Sprint(inUse))
 			}
 		}
 		return settings
