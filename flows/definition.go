@@ -66,6 +66,7 @@ type Version struct {
 	Final            string         `json:"final,omitempty"`             // HTTP statuses, as written
 	Rate             string         `json:"rate,omitempty"`              // of HTTP calls, as written
 	DropTexts        bool           `json:"drop_texts,omitempty"`        // keep_texts = false
+	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means minAppendGap
 
 	// Role and Account are the role and the value of Reused that By's account had when the
 	// version was created. Release 0.2 did not record them.
@@ -180,8 +181,12 @@ func (v *Version) set(o *ast.FlowOptions) error {
 			*n.to = *n.given
 		}
 	}
+	if d := o.StreamInterval; d != nil && (*d < minAppendGap || *d > rowCheckInterval) {
+		return fault.New(fault.InvalidParameter, "option stream_interval must be from '%s' to '%s', "+
+			"not '%s'", minAppendGap, rowCheckInterval, *d)
+	}
 	for _, d := range []struct{ given, to *time.Duration }{
-		{o.Backoff, &v.Backoff}, {o.Timeout, &v.Timeout},
+		{o.Backoff, &v.Backoff}, {o.Timeout, &v.Timeout}, {o.StreamInterval, &v.StreamInterval},
 	} {
 		if d.given != nil {
 			*d.to = *d.given

@@ -35,8 +35,9 @@ import (
 const (
 	stoppedColumn = "stopped"
 
-	// A stream writes once in minAppendGap, which gives readers 12.5 updates a second. With many
-	// streams the gap grows, so that together they make about 5,000 writes a second.
+	// A stream writes once in minAppendGap, which gives readers 12.5 updates a second, or once in
+	// its flow's stream_interval. With many streams the gap grows, so that together they make about
+	// 5,000 writes a second.
 	minAppendGap       = 80 * time.Millisecond
 	appendGapPerStream = 200 * time.Microsecond
 	appendGapStep      = 20 * time.Millisecond // keeps the times fixed while streams come and go
@@ -377,7 +378,7 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 			return err
 		}
 		written = len(text)
-		pause := untilNextAppend(began, number, w.stream.openStreams.Load())
+		pause := untilNextAppend(began, w.run.of.StreamInterval, number, w.stream.openStreams.Load())
 		select {
 		case <-time.After(pause - time.Since(began)):
 		case <-in.ended:
@@ -393,8 +394,10 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 // untilNextAppend returns the time from a moment to a stream's next write. Streams write at fixed
 // times, so that a late write does not lower their rate, and in groups, which share a sync of the
 // log. The stream's number selects its group.
-func untilNextAppend(from time.Time, number, openStreams int64) time.Duration {
-	gap := max(minAppendGap, time.Duration(openStreams)*appendGapPerStream).Truncate(appendGapStep)
+func untilNextAppend(from time.Time, interval time.Duration, number, openStreams int64,
+) time.Duration {
+	forLoad := (time.Duration(openStreams) * appendGapPerStream).Truncate(appendGapStep)
+	gap := max(minAppendGap, interval, forLoad)
 	groups := 1 + openStreams/streamsPerGroup
 	from = from.Add(gap * time.Duration(number%groups) / time.Duration(groups))
 	return gap - from.Sub(from.Truncate(gap))

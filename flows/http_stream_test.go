@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -86,6 +87,29 @@ func TestStream_appends(t *testing.T) {
 		}
 	}
 	a.eventually(user("alice"), "SELECT about, text FROM shop.mails", "0|la la lä")
+}
+
+func TestStream_interval(t *testing.T) {
+	t.Parallel()
+	const interval = 400 * time.Millisecond
+	a := openAPI(t, func(w http.ResponseWriter, r *http.Request, _ int) {
+		for sendPiece(w, "x"); retry.Sleep(r.Context(), 5*time.Millisecond) == nil; {
+			sendPiece(w, "x")
+		}
+	})
+	a.define(streamFlow + "WITH (stream_interval = '400ms')")
+	a.refuses(root, "ALTER FLOW shop.f SET (stream_interval = '79ms')", fault.InvalidParameter)
+	a.refuses(root, "ALTER FLOW shop.f SET (stream_interval = '1001ms')", fault.InvalidParameter)
+	a.restart()
+	began, texts := time.Now(), map[string]bool{"NULL": true, "": true}
+	a.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
+	a.await("four pieces", func() bool {
+		texts[a.text(user("alice"), streamedText)] = true
+		return len(texts) == 2+4
+	})
+	if took := time.Since(began); took < 2*interval { // the second piece may follow at once
+		t.Errorf("four pieces took only %s", took)
+	}
 }
 
 func TestStream_startsAgain(t *testing.T) {

@@ -296,6 +296,8 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 			o.Backoff, err = length()
 		case "timeout":
 			o.Timeout, err = length()
+		case "stream_interval":
+			o.StreamInterval, err = length()
 		case "start":
 			o.Start = &value
 		case "missed":
@@ -316,7 +318,7 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 		default:
 			err = fault.New(fault.InvalidSQL, "unknown flow option %s; the options are retries, "+
 				"backoff, timeout, concurrency, owner_concurrency, start, missed, overlap, "+
-				"final, rate, keep_texts, schedule and secret_...",
+				"final, rate, keep_texts, stream_interval, schedule and secret_...",
 				fault.Excerpt(g.name, maxExcerpt))
 		}
 		if err != nil {

@@ -318,7 +318,7 @@ var kinds = [kindEnd]KindInfo{
 			"backoff = 's', timeout = 's', concurrency = n, owner_concurrency = n, " +
 			"start = 'now' | 'earliest' | seq, missed = 'skip' | 'run', " +
 			"overlap = 'skip' | 'queue' | 'allow', final = '400-499', rate = '10/s', " +
-			"keep_texts = false)]",
+			"keep_texts = false, stream_interval = '240ms')]",
 		Example: "CREATE FLOW chat.welcome ON INSERT OF chat.messages WHEN NEW.content = 'hello' " +
 			"DO (INSERT INTO chat.messages (sender, content) VALUES ('bot', 'Welcome!'))"},
 	AlterFlow: {Area: areaFlow, Text: "ALTER FLOW", Class: Schema, Who: whoFlows,

@@ -82,6 +82,8 @@ func TestRelease_parameterDefaults(t *testing.T) {
 	for _, got := range []string{
 		fmt.Sprint(f.Fails(root, fault.Unsupported, create)),
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN (a INT DEFAULT 7) DO (SELECT 1)")),
+		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (SELECT 1) WITH (stream_interval = '1s')")),
+		fmt.Sprint(f.Fails(root, fault.Unsupported, "ALTER FLOW n.f SET (stream_interval = '1s')")),
 		runJob(restore),
 	} {
 		if !strings.Contains(got, "CLUSTER UPGRADE") {

@@ -52,6 +52,9 @@ func Statements(of func() Flows, own *System) statement.Table {
 		if f == nil {
 			return nil, Missing()
 		}
+		if err := requireUpgrade(ctx, own.Tables, c.Statement.Node); err != nil {
+			return nil, err
+		}
 		return f.Do(ctx, c)
 	}
 	change := func(ctx context.Context, c *statement.Call) (string, error) {

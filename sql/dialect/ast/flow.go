@@ -173,6 +173,8 @@ type FlowOptions struct {
 	Rate *string
 	// KeepTexts is false if ended runs keep no texts.
 	KeepTexts *bool
+	// StreamInterval is the time between two writes of a streamed text.
+	StreamInterval *time.Duration
 }
 
 // Overlap determines what a scheduled flow does if its previous run has not finished.
