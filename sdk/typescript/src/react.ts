@@ -10,4 +10,5 @@ export {
 export { useProfile, useProfiles, type ProfileResult, type ProfilesResult, type UseProfileOptions } from "./react/profiles.js";
 export { useQuery, type QueryResult, type UseQueryOptions } from "./react/query.js";
 export { useSchemaChanges } from "./react/schema.js";
+export { useSmoothText } from "./react/smooth.js";
 export { useMutation, useWrites, type MutationResult, type TypedMutationResult, type WritesResult } from "./react/writes.js";
