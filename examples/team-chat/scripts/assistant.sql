@@ -16,4 +16,4 @@ DO (
     STREAM '$.choices[0].delta.content' INTO chat.messages.text WHERE id = STEP.answer.id;
 
   UPDATE chat.messages SET assistant = 'done' WHERE id = STEP.answer.id
-) WITH (concurrency = 100, retries = 2, timeout = '1m', final = '400-407', rate = '60/m');
+) WITH (concurrency = 100, retries = 2, timeout = '1m', final = '400-407', rate = '60/m', stream_interval = '240ms');

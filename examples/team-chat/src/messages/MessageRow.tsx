@@ -1,4 +1,4 @@
-import { useMutation } from "@kalamdb/client/react";
+import { useMutation, useSmoothText } from "@kalamdb/client/react";
 import { CheckCheck, Clock, MessageSquare, Pencil, Sparkles, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Avatar, Name } from "../account/Person";
@@ -32,6 +32,7 @@ export function MessageRow({ message, continued, inThread, isLast, isTarget, myR
   const edit = useMutation(editMessage);
   const remove = useMutation(() => q.group(group).deleteFrom("messages").where("id", "=", message.id));
   const { id, sender, assistant } = message;
+  const text = useSmoothText(message.text, assistant === "writing");
   const replies = Number(message.replies);
   const isSaved = !message._pending;
   const thread = { ...position, thread: id };
@@ -56,7 +57,7 @@ export function MessageRow({ message, continued, inThread, isLast, isTarget, myR
       {!continued && <Heading message={message} />}
       <div className="body" data-row data-pending={message._pending} aria-busy={assistant === "writing"}>
         {draft === undefined ? (
-          <Markdown text={message.text} />
+          <Markdown text={text} />
         ) : (
           <>
             <Editor

@@ -127,7 +127,7 @@ CREATE FLOW app.answer ON INSERT OF app.turns WHEN NEW.state = 'pending' DO (
          WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut' ELSE 'done' END,
     IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0 OR STEP.reply.input_tokens = 0, 0,
        1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
-) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
+) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false, stream_interval = '240ms');
 
 -- These end a turn that has no run, as after a restore or CANCEL FLOW RUN. A run that is only late still charges.
 CREATE FLOW app.stop ON INSERT, UPDATE OF app.turns WHEN NEW.stopping AND NEW.state = 'pending'

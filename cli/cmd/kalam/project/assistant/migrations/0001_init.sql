@@ -138,7 +138,7 @@ CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO 
          WHEN STEP.reply.finish_reason IN ('length', 'tool_calls', 'content_filter') THEN 'cut' ELSE 'done' END,
     IF(STEP.reply.finish_reason = 'error' AND STEP.reply.tool_calls = 0 OR STEP.reply.input_tokens = 0, 0,
        1 + (STEP.reply.input_tokens + STEP.reply.output_tokens) DIV 5000 + COALESCE(STEP.files.fee, 0)))
-) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false);
+) WITH (concurrency = 500, retries = 3, timeout = '2m', keep_texts = false, stream_interval = '240ms');
 
 CREATE FLOW `app`.`expire` ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0)) WITH (keep_texts = false);
 CREATE FLOW `app`.`forget` ON DELETE OF app.turns DO (

@@ -1,4 +1,5 @@
 import { KalamError } from "@kalamdb/client";
+import { useSmoothText } from "@kalamdb/client/react";
 import { ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
 import { useEffect, useState } from "react";
 import type { TurnRow } from "./Chat";
@@ -19,12 +20,13 @@ type Part = {
 };
 
 export function Answer({ turn }: { turn: TurnRow }) {
+  const active = turn.state === "pending" && !turn.stopping;
+  const answer = useSmoothText(turn.answer, active);
   const stored = ((turn.parts ?? []) as Part[]).filter(({ type }) => type === "text" || type.startsWith("tool-"));
   // The text that is still streaming is in `answer`, and not yet in `parts`.
   const finished = stored.filter(({ type }) => type === "text").map(({ text }) => text).join("\n\n");
-  const streaming = turn.answer.startsWith(finished) ? turn.answer.slice(finished.length) : "";
+  const streaming = answer.startsWith(finished) ? answer.slice(finished.length) : "";
   const parts: Part[] = [...stored, { type: "text", text: streaming }];
-  const active = turn.state === "pending" && !turn.stopping;
   return (
     <div className="answer">
       {parts.map((part, i) => {
