@@ -128,7 +128,7 @@ func TestImport_keepsAnswersWithoutAMarkAfterALongPause(t *testing.T) {
 	a.run(root, "ALTER FLOW shop.answer RESUME")
 	a.answers(alice, 2, "New.|stop 10 5 0")
 	a.expect(alice, "SELECT answer FROM shop.asks WHERE id = 1", "Because.")
-	a.expect(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "1")
+	a.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "1")
 	a.run(root, "RETRY FLOW shop.answer")
 	a.answers(alice, 1, "New.|stop 10 5 0")
 }
