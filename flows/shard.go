@@ -50,7 +50,10 @@ type shard struct {
 	replays    map[int]int  // the last replay of each flow that has begun here
 	stored     positions
 	storedAt   clock.Seq // of the row that has stored
-	woken      bool      // a stream was woken, or a condition evaluated, since then
+	woken      bool      // a stream was woken since then
+	// The conditions that were evaluated since then, and the catalogue at the first of them.
+	evaluations   int
+	evaluatedWith *catalog.Snapshot
 
 	conditions map[int]cachedCondition // by flow; also belongs to the shard's goroutine
 
@@ -77,6 +80,8 @@ const (
 	readPause  = 2 * time.Millisecond
 	storeEvery = time.Second
 	storeIdle  = time.Minute // how far Seen may lag while no flow has anything to do
+	// maxUnrecorded is how many conditions a shard evaluates before it stores its positions.
+	maxUnrecorded = 1024
 	// lateFlow is how long an earlier leader may have gone on without knowing of a definition.
 	lateFlow = 30 * time.Second
 )
@@ -393,14 +398,14 @@ func (sh *shard) store() error {
 		maps.EqualFunc(now.Backlogs, sh.stored.Backlogs, func(a, b backlog) bool {
 			return maps.Equal(a.Owners, b.Owners)
 		})
-	if same || sh.none() {
+	if same && !sh.mustRecordEvaluations() || sh.none() {
 		return nil
 	}
 	w, err := catalog.KeptCursors.Put(positionsName, now, sh.storedAt)
 	if err != nil {
 		return err
 	}
-	sh.stored, sh.woken = now, false
+	sh.stored, sh.woken, sh.evaluations, sh.evaluatedWith = now, false, 0, nil
 	sh.storedAt, err = sh.write(w)
 	return err
 }

@@ -96,7 +96,9 @@ func (sh *shard) mayStart(f *Flow, c *candidate) bool {
 	case v.When == "" || v.Own: // a user's condition is evaluated within that user's fair share
 		return true
 	}
-	sh.woken = true // so that a restart does not evaluate it again, perhaps with other columns
+	if sh.evaluations++; sh.evaluatedWith == nil {
+		sh.evaluatedWith = c.catalog
+	}
 	when := sh.conditionOf(f, c.table)
 	if when.table == nil || !c.decode() {
 		return true
@@ -109,6 +111,15 @@ func (sh *shard) mayStart(f *Flow, c *candidate) bool {
 	}
 	broken, err := sh.Checks.Violates(sh.ctx, when.table, c.values)
 	return broken == nil || err != nil
+}
+
+// mustRecordEvaluations reports whether the positions must be stored because of the conditions that
+// were evaluated since. A restart evaluates those again, which takes time if they are many, and may
+// give another answer once a table has changed. Storing them every second would add a commit to
+// every few pieces of a stream.
+func (sh *shard) mustRecordEvaluations() bool {
+	return sh.evaluations >= maxUnrecorded ||
+		sh.evaluations > 0 && sh.evaluatedWith != sh.Catalog.Snapshot()
 }
 
 // cachedCondition is the WHEN of a flow's current version, for one definition of its source.
@@ -129,6 +140,7 @@ func (sh *shard) conditionOf(f *Flow, of *ddl.Table) cachedCondition {
 		uses := func(column string) bool { return strings.Contains(text, eventRow+"_"+column) }
 		if !uses(undoColumn) && !uses(labelColumn) { // the log does not publish a change's origin
 			when.table, when.usesEvent = t, uses("")
+			sh.queue.KeepLargeRows(of.ID)
 		}
 	}
 	sh.conditions[f.ID] = when

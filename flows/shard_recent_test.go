@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	statements "github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/flows"
@@ -99,6 +100,24 @@ func TestFlow_downtimeLongerThanHistory(t *testing.T) {
 	s.eventually(user("alice"), "SELECT about FROM shop.mails ORDER BY id", "1 2")
 	s.run(root, "ALTER FLOW shop.paused RESUME")
 	s.eventually(root, "SELECT name FROM system.flows WHERE message LIKE '%history_retention%'", "shop.paused")
+}
+
+// TestFlow_storesPositionsAfterAlter keeps a restart from evaluating WHEN with other columns.
+func TestFlow_storesPositionsAfterAlter(t *testing.T) {
+	t.Parallel()
+	s := &shop{server: &server{t: t}, dir: t.TempDir(), began: time.Now(), base: engine.Options{Shards: 1}}
+	s.open()
+	s.schema()
+	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders WHEN NEW.n = 1 DO (SELECT 1)")
+	s.awaitCursors(0)
+	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
+	seq := s.run(user("alice"), "SELECT _seq FROM shop.orders").Rows[0][0].Int()
+	s.run(root, "ALTER TABLE shop.orders ADD COLUMN extra INT")
+	s.await("the positions to pass the change", func() bool {
+		var stored struct{ Seen clock.Seq }
+		_, err := s.Flows().(*flows.Service).On(1).Get(catalog.KeptCursors, "positions", &stored)
+		return err == nil && int64(stored.Seen) >= seq
+	})
 }
 
 // awaitCursors waits until the stored positions of alice's shard have a number of flows that are behind.

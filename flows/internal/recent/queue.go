@@ -17,7 +17,7 @@ import (
 const (
 	maxChanges  = 8192
 	maxBytes    = 1 << 20  // of all rows
-	maxRowBytes = 32 << 10 // of one change
+	maxRowBytes = 32 << 10 // of one change, unless KeepLargeRows was called for its table
 )
 
 // Change is a committed change of a row.
@@ -39,10 +39,21 @@ type Queue struct {
 	after   clock.Seq // changes has all that were added with a higher seq
 	changes []Change
 	bytes   int
+	large   map[ident.TableID]bool // see KeepLargeRows
 }
 
 // NewQueue returns an empty queue.
-func NewQueue() *Queue { return &Queue{ready: make(chan struct{}, 1)} }
+func NewQueue() *Queue {
+	return &Queue{ready: make(chan struct{}, 1), large: make(map[ident.TableID]bool)}
+}
+
+// KeepLargeRows makes the queue copy a table's rows of any size that it has room for. That delays
+// each commit a little, so it is only for tables whose rows the reader needs.
+func (q *Queue) KeepLargeRows(table ident.TableID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.large[table] = true
+}
 
 // Ready has a token when there may be something to take.
 func (q *Queue) Ready() <-chan struct{} { return q.ready }
@@ -63,7 +74,8 @@ func (q *Queue) Add(applied clock.Seq, changes []live.Change) {
 			}
 		}
 		queued := Change{Table: c.Table, Owner: c.User, Seq: c.Seq, Op: c.Op}
-		if size := sizeOf(c.Old) + sizeOf(c.New); size <= min(maxRowBytes, maxBytes-q.bytes) {
+		size := sizeOf(c.Old) + sizeOf(c.New)
+		if size <= maxBytes-q.bytes && (size <= maxRowBytes || q.large[c.Table]) {
 			queued.Old, queued.New = clone(c.Old), clone(c.New)
 			q.bytes += size
 		}

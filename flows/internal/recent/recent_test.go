@@ -26,6 +26,18 @@ func TestQueue(t *testing.T) {
 	}
 }
 
+func TestQueue_KeepLargeRows(t *testing.T) {
+	q, large := NewQueue(), &row.Record{Payload: make([]byte, maxBytes/2+1)}
+	q.KeepLargeRows(1)
+	q.Add(3, []live.Change{{Table: 2, Seq: 1, New: large}, {Table: 1, Seq: 2, New: large}, {Table: 1, Seq: 3, New: large}})
+	got, _ := q.Take(0)
+	for i, want := range []bool{false, true, false} {
+		if copied := got[i].New != nil; copied != want {
+			t.Errorf("row %d was copied: %t", i, copied)
+		}
+	}
+}
+
 func TestBatch_sharesOneRead(t *testing.T) {
 	reads := 0
 	b := NewBatch([]Change{{Table: 1, Owner: "a", Seq: 11}, {Table: 2, Seq: 12}, {Table: 1, Owner: "b", Seq: 13}},
