@@ -62,6 +62,9 @@ type taskQueue struct {
 // reflects the cgroup's limit, because the server later raises GOMAXPROCS to several times that.
 var processors = min(runtime.GOMAXPROCS(0), runtime.NumCPU())
 
+// Processors returns how many goroutines really run at once.
+func Processors() int { return processors }
+
 // NewScheduler returns a Scheduler with one run slot per processor.
 func NewScheduler() *Scheduler { return newScheduler(processors, idleProcessors) }
 

@@ -1,6 +1,11 @@
 package ws
 
-import "sync"
+import (
+	"sync"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+)
 
 // writeQueue runs the writers of connections on as few goroutines as keep up with them.
 //
@@ -8,16 +13,28 @@ import "sync"
 // commit path, would grow a new stack, and would often write before the commit has woken the
 // connection's other subscriptions. A fixed pool would stall behind slow clients and slow polls.
 //
-// Invariant: while a writer waits, a spare goroutine is runnable that has taken none yet. So a
-// writer waits only for a processor, never for a blocked writer. Goroutines end when the queue is
-// empty. The queue holds at most one writer per connection, and conn.finish waits for that.
+// So a burst of writers, which lasts until the queue is empty, starts one goroutine per processor.
+// More would only wait for each other, as for a result that their subscribers share. While writers
+// are left, each stallInterval allows one more goroutine, or doubles their number if no writer has
+// started in that time.
+//
+// Invariant: while a writer waits, a spare goroutine is runnable that has taken none yet, or the
+// timer is set. So n blocked writers delay the others by about 2 * log2(n) intervals. Goroutines end
+// when the queue is empty. It holds at most one writer per connection, and conn.finish waits for
+// that.
 type writeQueue struct {
 	mu      sync.Mutex
 	waiting []func()
 	spare   bool
 	running int       // goroutines
 	ended   sync.Cond // a goroutine has ended
+
+	started    int         // goroutines of this burst, less those that checkStall has allowed
+	timer      *time.Timer // set while checkStall is still to be called
+	progressed bool        // a writer has started since the timer was set
 }
+
+const stallInterval = time.Millisecond
 
 // add runs write on another goroutine. It does not block.
 func (q *writeQueue) add(write func()) {
@@ -28,11 +45,32 @@ func (q *writeQueue) add(write func()) {
 }
 
 func (q *writeQueue) ensureSpareLocked() {
-	if !q.spare && len(q.waiting) > 0 {
+	switch {
+	case len(q.waiting) == 0:
+		if q.started = 0; q.timer != nil && q.timer.Stop() {
+			q.timer = nil
+		}
+	case q.spare:
+	case q.started < fair.Processors():
 		q.spare = true
+		q.started++
 		q.running++
 		go q.run()
+	case q.timer == nil:
+		q.timer, q.progressed = time.AfterFunc(stallInterval, q.checkStall), false
 	}
+}
+
+// checkStall allows more goroutines, since the present ones may be blocked.
+func (q *writeQueue) checkStall() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.timer = nil; q.progressed {
+		q.started--
+	} else {
+		q.started -= q.running
+	}
+	q.ensureSpareLocked()
 }
 
 func (q *writeQueue) run() {
@@ -40,7 +78,7 @@ func (q *writeQueue) run() {
 	q.spare = false
 	for len(q.waiting) > 0 {
 		write := q.waiting[0]
-		q.waiting[0], q.waiting = nil, q.waiting[1:]
+		q.waiting[0], q.waiting, q.progressed = nil, q.waiting[1:], true
 		q.ensureSpareLocked()
 		q.mu.Unlock()
 		write()

@@ -3,28 +3,41 @@ package ws // to control when writers run
 import (
 	"bytes"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-func TestWriteQueue_BlockedWritersDelayNoOthers(t *testing.T) {
+func TestWriteQueue_BlockedWritersHardlyDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q writeQueue
 		var started atomic.Int32
-		for range 1000 {
-			q.add(func() {
-				started.Add(1)
-				<-t.Context().Done()
-			})
+		blocked := func() {
+			started.Add(1)
+			<-t.Context().Done()
 		}
+		q.waiting = slices.Repeat([]func(){blocked}, 999) // all in one burst
+		q.add(blocked)
+		synctest.Wait()
+		if n := int(started.Load()); n != min(fair.Processors(), 1000) {
+			t.Errorf("%d writers have started at once on %d processors", n, fair.Processors())
+		}
+		<-time.After(10 * stallInterval)
 		synctest.Wait()
 		if n := started.Load(); n != 1000 {
 			t.Errorf("%d of 1000 writers have started", n)
+		}
+		q.add(blocked)
+		synctest.Wait()
+		if started.Load() != 1001 {
+			t.Error("the next burst waits for the blocked writers")
 		}
 	})
 }
