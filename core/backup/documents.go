@@ -16,7 +16,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
@@ -49,11 +48,7 @@ func (r *restoring) requireReleases(ctx context.Context) error {
 			}
 		}
 	}
-	params, err := r.declaredParams()
-	if err != nil {
-		return err
-	}
-	return procedure.RequireRelease(ctx, r.Tables, params)
+	return r.requireDefinitions(ctx)
 }
 
 // documents restores erasures, accounts, groups, the audit log, and the notes on files that rows

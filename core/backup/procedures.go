@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -77,29 +78,37 @@ func (p *procedureSet) prepare() error {
 	return nil
 }
 
-// declaredParams returns the parameters of the procedures and flows in the scope of the restore.
-func (r *restoring) declaredParams() (params []ast.ProcedureParam, _ error) {
+// requireDefinitions is requireReleases for the procedures and flows in the scope of the restore.
+func (r *restoring) requireDefinitions(ctx context.Context) error {
+	var params []ast.ProcedureParam
 	for _, k := range []*catalog.Kept{catalog.KeptProcedures, catalog.KeptFlows} {
 		docs, err := r.docs(k)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, rec := range docs {
 			var d struct {
 				procedure.Definition // of which a flow has only the names
 				ast.FlowSource
-				Past []ast.FlowSource
+				Past           []ast.FlowSource
+				StreamInterval int64 `json:"stream_interval"`
 			}
 			if err := k.Decode(rec, &d); err != nil {
-				return nil, err
+				return err
 			}
 			if ns := r.Scope.Namespace; ns != "" && d.Namespace != ns {
 				continue
 			}
+			if d.StreamInterval != 0 {
+				err := upgrade.Release06.Require(ctx, r.Tables, "the flow option stream_interval")
+				if err != nil {
+					return err
+				}
+			}
 			if k == catalog.KeptProcedures {
 				program, err := d.Compile()
 				if err != nil {
-					return nil, err
+					return err
 				}
 				params = append(params, program.Params...)
 			}
@@ -110,7 +119,7 @@ func (r *restoring) declaredParams() (params []ast.ProcedureParam, _ error) {
 			}
 		}
 	}
-	return params, nil
+	return procedure.RequireRelease(ctx, r.Tables, params)
 }
 
 // restrictCopy is restrictCopies for a procedure. One that was replaced or dropped keeps no grant,

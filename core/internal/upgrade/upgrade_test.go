@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/apply"
@@ -14,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 func TestRelease_singleServer(t *testing.T) {
@@ -58,7 +60,7 @@ func TestRelease_singleServer(t *testing.T) {
 	}
 }
 
-func TestRelease_parameterDefaults(t *testing.T) {
+func TestRelease_newSyntax(t *testing.T) {
 	t.Parallel()
 	const (
 		create  = "CREATE PROCEDURE n.p(a INT DEFAULT 7) DO (SELECT a)"
@@ -73,7 +75,12 @@ func TestRelease_parameterDefaults(t *testing.T) {
 		return f.Rows(root, enginetest.WaitFor(row[len(row)-1].Str()))
 	}
 	runJob("BACKUP NAMESPACE n TO STORAGE safe")
-	f.Run(root, "DROP PROCEDURE n.p")
+	f.Run(root, "DROP PROCEDURE n.p; CREATE NAMESPACE m")
+	flow := map[string]any{"id": 1, "namespace": "m", "name": "f", "stream_interval": time.Second}
+	if err := f.DB.Owners().Tables.Put(t.Context(), catalog.KeptFlows, "m.f", flow, 0); err != nil {
+		t.Fatal(err)
+	}
+	runJob("BACKUP NAMESPACE m TO STORAGE safe")
 	f.Close()
 	if err := enginetest.SetBarrier(f.Dir, upgrade.Minimum); err != nil {
 		t.Fatal(err)
@@ -85,6 +92,7 @@ func TestRelease_parameterDefaults(t *testing.T) {
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (SELECT 1) WITH (stream_interval = '1s')")),
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "ALTER FLOW n.f SET (stream_interval = '1s')")),
 		runJob(restore),
+		runJob("RESTORE NAMESPACE m AS other FROM STORAGE safe"),
 	} {
 		if !strings.Contains(got, "CLUSTER UPGRADE") {
 			t.Errorf("before the upgrade: %s", got)

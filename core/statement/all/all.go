@@ -28,6 +28,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -267,18 +268,37 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 // can't reach.
 func (p *Parts) flowStatements() statement.Table {
 	table := flows.Statements(p.Flows, p.Upkeep)
-	row := table[dialect.CreateFlow]
-	create := row.Change
-	row.Change = func(ctx context.Context, c *statement.Call) (string, error) {
-		if n, ok := c.Statement.Node.(*ast.CreateFlow); ok && n.Signature != nil {
-			if err := procedure.RequireRelease(ctx, p.Tables, n.Signature.Params); err != nil {
+	for _, kind := range []dialect.Kind{dialect.CreateFlow, dialect.AlterFlow} {
+		row := table[kind]
+		change := row.Change
+		row.Change = func(ctx context.Context, c *statement.Call) (string, error) {
+			if err := p.requireFlowRelease(ctx, c.Statement.Node); err != nil {
 				return "", err
 			}
+			return change(ctx, c)
 		}
-		return create(ctx, c)
+		table[kind] = row
 	}
-	table[dialect.CreateFlow] = row
 	return table
+}
+
+// requireFlowRelease refuses the syntax that the previous release lacks, until CLUSTER UPGRADE.
+func (p *Parts) requireFlowRelease(ctx context.Context, node any) error {
+	var options ast.FlowOptions
+	switch n := node.(type) {
+	case *ast.AlterFlow:
+		options = n.Set
+	case *ast.CreateFlow:
+		if options = n.FlowOptions; n.Signature != nil {
+			if err := procedure.RequireRelease(ctx, p.Tables, n.Signature.Params); err != nil {
+				return err
+			}
+		}
+	}
+	if options.StreamInterval == nil {
+		return nil
+	}
+	return upgrade.Release06.Require(ctx, p.Tables, "the flow option stream_interval")
 }
 
 // followFlows has flows and topics be read again that a change of the schema has dropped.

@@ -48,9 +48,6 @@ func Statements(of func() Flows, own *System) statement.Table {
 		if ref := own.ref(c); ref != nil {
 			return own.do(ctx, c, ref)
 		}
-		if err := requireUpgrade(ctx, own.Tables, c.Statement.Node); err != nil {
-			return nil, err
-		}
 		f := of()
 		if f == nil {
 			return nil, Missing()
