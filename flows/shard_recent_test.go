@@ -109,15 +109,18 @@ func TestFlow_storesPositionsAfterAlter(t *testing.T) {
 	s.open()
 	s.schema()
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders WHEN NEW.n = 1 DO (SELECT 1)")
-	s.awaitCursors(0)
+	awaitStored := func(seq int64) {
+		s.await("the positions to be stored", func() bool {
+			var stored struct{ Seen clock.Seq }
+			_, err := s.Flows().(*flows.Service).On(1).Get(catalog.KeptCursors, "positions", &stored)
+			return err == nil && int64(stored.Seen) >= seq
+		})
+	}
+	awaitStored(1)
 	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
 	seq := s.run(user("alice"), "SELECT _seq FROM shop.orders").Rows[0][0].Int()
 	s.run(root, "ALTER TABLE shop.orders ADD COLUMN extra INT")
-	s.await("the positions to pass the change", func() bool {
-		var stored struct{ Seen clock.Seq }
-		_, err := s.Flows().(*flows.Service).On(1).Get(catalog.KeptCursors, "positions", &stored)
-		return err == nil && int64(stored.Seen) >= seq
-	})
+	awaitStored(seq)
 }
 
 // awaitCursors waits until the stored positions of alice's shard have a number of flows that are behind.
