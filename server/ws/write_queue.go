@@ -19,9 +19,9 @@ import (
 // started in that time.
 //
 // Invariant: while a writer waits, a spare goroutine is runnable that has taken none yet, or the
-// timer is set. So n blocked writers delay the others by about 2 * log2(n) intervals. Goroutines end
-// when the queue is empty. It holds at most one writer per connection, and conn.finish waits for
-// that.
+// timer is set. So n blocked writers delay the others by about 2 * log2(n) intervals. Goroutines
+// end when the queue is empty. It holds at most one writer per connection, and conn.finish waits
+// for that.
 type writeQueue struct {
 	mu      sync.Mutex
 	waiting []func()
