@@ -50,7 +50,7 @@ test("the examples in doc comments type-check", async (t) => {
     import { clusterOptions, directFetch } from "@kalamdb/client/cluster";
     import { createOfflineClient, keyValueStore, type OfflineClient } from "@kalamdb/client/offline";
     import { KalamProvider, useAuth, useClient, useConnection, useInbox, useList, useLive, useMutation, usePresence,
-      useProfile, useProfiles, useQuery, useSchemaChanges, useWrites } from "@kalamdb/client/react";
+      useProfile, useProfiles, useQuery, useSchemaChanges, useSmoothText, useWrites } from "@kalamdb/client/react";
     declare const db: OfflineClient, url: string, AsyncStorage: Parameters<typeof keyValueStore>[0];
     declare function Messages(): null;
     ${examples.map((code) => `{\n${code}}`).join("\n")}`);

@@ -15,7 +15,7 @@ const prefix = (text: string, length: number) => text.slice(0, (text.codePointAt
  * It returns the whole text at first, after any other change, when `streaming` is false, and if the user prefers reduced motion.
  *
  * @example
- * const answer = useSmoothText(turn.answer, turn.state === "pending");
+ * const Answer = ({ text, done }: { text: string; done: boolean }) => <p>{useSmoothText(text, !done)}</p>;
  */
 export function useSmoothText(text: string, streaming: boolean): string {
   const [shown, setShown] = useState(text);
