@@ -59,6 +59,7 @@ type Server struct {
 	stopping atomic.Bool
 
 	largeHeads atomic.Int64 // see head_memory.go
+	watches    watchQueue
 
 	conns sync.WaitGroup
 	mu    struct {

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -53,12 +54,32 @@ type lookupSlot struct {
 	entry   atomic.Pointer[lookupEntry]
 }
 
-// lookupEntry is immutable.
+// lookupEntry is immutable. Its key and value follow it in the same allocation, which saves a read
+// of main memory for each row of a large table, and leaves the garbage collector no pointers.
 type lookupEntry struct {
-	key, value []byte
-	found      bool
-	snapshot   uint64 // the number of the snapshot that it was read from
+	snapshot           uint64 // the number of the snapshot that it was read from
+	keySize, valueSize uint16
+	found              bool
 }
+
+const lookupEntryBytes = int(unsafe.Sizeof(lookupEntry{}))
+
+func newLookupEntry(key, value []byte, found bool, snapshot uint64) *lookupEntry {
+	words := make([]uint64, (lookupEntryBytes+len(key)+len(value)+7)/8)
+	e := (*lookupEntry)(unsafe.Pointer(&words[0]))
+	*e = lookupEntry{snapshot, uint16(len(key)), uint16(len(value)), found}
+	copy(e.key(), key)
+	copy(e.value(), value)
+	return e
+}
+
+func (e *lookupEntry) data() []byte {
+	size := lookupEntryBytes + int(e.keySize) + int(e.valueSize)
+	return unsafe.Slice((*byte)(unsafe.Pointer(e)), size)[lookupEntryBytes:]
+}
+
+func (e *lookupEntry) key() []byte   { return e.data()[:e.keySize] }
+func (e *lookupEntry) value() []byte { return e.data()[e.keySize:] }
 
 func newLookupCache(cacheBytes int64) *lookupCache {
 	sets := max(min(cacheBytes/cacheBytesPerSlot, maxLookupSlots)/slotsPerSet, 1)
@@ -115,7 +136,7 @@ func (c *lookupCache) find(snapshot uint64, key []byte) (*lookupEntry, lookup) {
 	if written > snapshot {
 		return nil, l
 	}
-	if entry != nil && written <= entry.snapshot && bytes.Equal(entry.key, key) {
+	if entry != nil && written <= entry.snapshot && bytes.Equal(entry.key(), key) {
 		return entry, l
 	}
 	l.set = set
@@ -131,7 +152,6 @@ func (l lookup) keep(key, value []byte, found bool) {
 	case l.slot == nil:
 		l.set[rand.IntN(slotsPerSet)].hash.Store(l.hash)
 	default:
-		both := append(append(make([]byte, 0, size), key...), value...)
-		l.slot.entry.Store(&lookupEntry{both[:len(key)], both[len(key):], found, l.snapshot})
+		l.slot.entry.Store(newLookupEntry(key, value, found, l.snapshot))
 	}
 }

@@ -117,7 +117,7 @@ func Opener(o Options) func(dir string) (store.Engine, error) {
 func Open(dir string, o Options) (*Engine, error) {
 	o = o.withDefaults()
 	keeper := newCacheKeeper(o)
-	room := &roomFS{FS: o.fs, disk: o.Disk, opening: make(chan struct{}, 1)}
+	room := &roomFS{FS: withCachedReads(o.fs), disk: o.Disk, opening: make(chan struct{}, 1)}
 	renewed := new(atomic.Int32)
 	po := &pebble.Options{
 		FS:                          zeroFill{room, renewed},

@@ -62,7 +62,7 @@ func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
 		return nil, false, nil
 	}
 	if cached != nil {
-		return bytes.Clone(cached.value), true, nil
+		return bytes.Clone(cached.value()), true, nil
 	}
 	value, found, err := s.reader.Get(key)
 	if err == nil {

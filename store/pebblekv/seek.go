@@ -41,7 +41,7 @@ func (i *iterator) Find(key []byte) ([]byte, bool) {
 	}
 	cached, l := i.snapshot.lookups.find(i.snapshot.number, key)
 	if cached != nil {
-		return cached.value, cached.found
+		return cached.value(), cached.found
 	}
 	value, found := i.moveTo(key)
 	if found { // otherwise the read may have failed
