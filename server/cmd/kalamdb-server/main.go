@@ -39,6 +39,7 @@ func main() {
 	if os.Getenv("GOGC") == "" {
 		paceCollector(0)
 	}
+	relaxTimers()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
