@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/job"
-	"github.com/kalamdb/kalamdb-go/internal/rowuse"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )

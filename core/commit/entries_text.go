@@ -41,6 +41,7 @@ func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Wr
 		}
 	}
 	c.Remove, c.Add = moved(t, had, ordinary)
+	w.Settler.CountWrite()
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Kind == ddl.FullTextIndex {
 			remove, add, err := w.textChange(x, &stored, one)

@@ -198,6 +198,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.serveOwners()
 	e.openRoute()
 	e.addTasks(e.settler.Schedule(e.exec.PackTextIndexes)...)
+	e.loops = append(e.loops, e.settler.PackBulkLoads)
 	e.addTasks(e.newFiller().Entry())
 	e.addTasks(e.abandonedRowsEntries()...)
 	return nil

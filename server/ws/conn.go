@@ -298,6 +298,7 @@ func (c *conn) receive(msg []byte) {
 
 // work handles the inbox until it is empty.
 func (c *conn) work() {
+	reserveStack()
 	for {
 		stateful := c.holdsState()
 		c.mu.Lock()

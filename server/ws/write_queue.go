@@ -74,6 +74,7 @@ func (q *writeQueue) checkStall() {
 }
 
 func (q *writeQueue) run() {
+	reserveStack()
 	q.mu.Lock()
 	q.spare = false
 	for len(q.waiting) > 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/rowuse"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/object"

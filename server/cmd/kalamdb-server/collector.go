@@ -7,28 +7,29 @@ import (
 )
 
 const (
-	// gcPercent is the garbage between two collections, as a share of a large heap. Most of such a
-	// heap is caches without pointers, so half of Go's default costs about 1 % of processor time.
-	gcPercent = 50
-	// minGarbage is the same for a small heap, which a busy server would otherwise collect dozens
-	// of times a second. It does not raise the peak of memory, and a memory limit still applies.
+	// minGarbage is the least garbage between two collections. A busy server would otherwise
+	// collect a small heap dozens of times a second. A memory limit still applies.
 	minGarbage = 64 << 20
+	// smallestHeap bounds GOGC while the server starts.
+	smallestHeap = 16 << 20
 )
 
 // paceCollector sets GOGC for the present heap, and runs again after each collection. current is
-// the value that it set last.
+// the value that it set last. Small changes are left out, since each stops all goroutines.
 func paceCollector(current int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	wanted := gcPercentFor(live[0].Value.Uint64())
-	if wanted != current {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	metrics.Read(heap)
+	wanted := gcPercentFor(heap[0].Value.Uint64(), heap[1].Value.Uint64())
+	if max(wanted-current, current-wanted) > current/8 {
 		debug.SetGCPercent(wanted)
+		current = wanted
 	}
-	runtime.AddCleanup(new([4]*int), paceCollector, wanted) // too large to share an allocation
+	runtime.AddCleanup(new([4]*int), paceCollector, current) // too large to share an allocation
 }
 
-// gcPercentFor returns a multiple of gcPercent, since each change stops all goroutines.
-func gcPercentFor(liveBytes uint64) int {
-	const smallestHeap = 16 << 20
-	return max(int(100*minGarbage/max(liveBytes, smallestHeap))/gcPercent, 1) * gcPercent
+// gcPercentFor allows garbage of up to half the heap, by what a collection costs. That depends
+// mostly on the bytes with pointers, and a large heap is mostly cached blocks without any.
+func gcPercentFor(live, withPointers uint64) int {
+	garbage := max(minGarbage, min(live/2, withPointers+live/8))
+	return int(100 * garbage / max(live, smallestHeap))
 }

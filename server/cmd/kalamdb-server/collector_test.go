@@ -3,9 +3,11 @@ package main
 import "testing"
 
 func TestGCPercentFor(t *testing.T) {
-	for liveMiB, want := range map[uint64]int{0: 400, 16: 400, 32: 200, 60: 100, 128: 50, 4000: 50} {
-		if got := gcPercentFor(liveMiB << 20); got != want {
-			t.Errorf("%d MiB: got %d, want %d", liveMiB, got, want)
+	for mib, want := range map[[2]uint64]int{
+		{0, 0}: 400, {32, 20}: 200, {128, 100}: 50, {4000, 3000}: 50, {4000, 100}: 15,
+	} {
+		if got := gcPercentFor(mib[0]<<20, mib[1]<<20); got != want {
+			t.Errorf("%v MiB: got %d, want %d", mib, got, want)
 		}
 	}
 }

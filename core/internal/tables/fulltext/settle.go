@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -55,6 +56,10 @@ type Settler struct {
 	purgeOnLeader *remote.Func[ident.UserID, struct{}]
 	packing       fair.KeyedMutex // by partition
 	owners        fair.KeyedMutex // Run and Sweep have one MemoryShare
+
+	written  atomic.Int64 // see CountWrite
+	bulk     chan struct{}
+	makeBulk sync.Once
 
 	mu    sync.Mutex
 	noted map[ownerTable]time.Time // the time of the last append

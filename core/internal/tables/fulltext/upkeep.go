@@ -42,6 +42,37 @@ func (s *Settler) Schedule(declarePacked func(context.Context) error) []schedule
 	}
 }
 
+// bulkRows is the number of written rows after which packing does not wait for its schedule.
+const bulkRows = 4096
+
+// CountWrite records that a row gets a recent entry. s may be nil.
+func (s *Settler) CountWrite() {
+	if s != nil && s.written.Add(1)%bulkRows == 0 {
+		select {
+		case s.bulkLoad() <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (s *Settler) bulkLoad() chan struct{} {
+	s.makeBulk.Do(func() { s.bulk = make(chan struct{}, 1) })
+	return s.bulk
+}
+
+// PackBulkLoads packs while many rows are being written, until ctx ends. A search reads all recent
+// entries of its owner, and a load adds 100,000 between two scheduled runs.
+func (s *Settler) PackBulkLoads(ctx context.Context) {
+	for {
+		select {
+		case <-s.bulkLoad():
+			_ = s.Pack(ctx, PackBusy) // the scheduled run repeats it, and reports the error
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // eachOwner calls f with groups of the owners who have entries under a number. It returns the first
 // error, but continues with the others.
 func (in shardIndex) eachOwner(

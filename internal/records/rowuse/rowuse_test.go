@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/rowuse"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 )
 
 func TestTracker(t *testing.T) {
