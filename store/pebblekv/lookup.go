@@ -41,6 +41,7 @@ const (
 //
 // Writes don't fill the cache, since most of them are history and index entries that nobody looks
 // up. The first read of a key only reserves a slot, so keys that are read once are never copied.
+// The exception is a page of rows while there are unused slots, since pages tend to be read again.
 type lookupCache struct {
 	seed         maphash.Seed
 	sets         [][slotsPerSet]lookupSlot
@@ -141,6 +142,15 @@ func (c *lookupCache) find(snapshot uint64, key []byte) (*lookupEntry, lookup) {
 	}
 	l.set = set
 	return nil, l
+}
+
+// takeFreeSlot reserves an unused slot, if there is one, so that keep copies the value at once.
+func (l *lookup) takeFreeSlot() {
+	for i := 0; l.set != nil && l.slot == nil && i < slotsPerSet; i++ {
+		if l.set[i].hash.CompareAndSwap(0, l.hash) {
+			l.slot = &l.set[i]
+		}
+	}
 }
 
 // keep reserves a slot for a key, or copies its value there if it has one.

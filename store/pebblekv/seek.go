@@ -45,6 +45,7 @@ func (i *iterator) Find(key []byte) ([]byte, bool) {
 	}
 	value, found := i.moveTo(key)
 	if found { // otherwise the read may have failed
+		l.takeFreeSlot()
 		l.keep(key, value, true)
 	}
 	return value, found
