@@ -52,7 +52,7 @@ func (f *Flusher) shortOfRoom() (bool, error) {
 	return disk.Free() < 4*size, err
 }
 
-// flushIdle flushes the idle rows, if the node has watched the shard for a period since it last did.
+// flushIdle flushes the idle rows, once the node has watched the shard for another period.
 func (f *shardFlush) flushIdle(ctx context.Context) error {
 	v := f.DB.View()
 	last, err := f.loadCheckpoint(v)

@@ -234,7 +234,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	engineOpts.Signup, engineOpts.Deny = signup, s.config.Signup.Deny
 	engineOpts.MySQLExact = s.config.MySQL.Exact
 	if engineOpts.Shards == 0 && engineOpts.Cluster != nil {
-		engineOpts.Shards, err = chooseShards(dataDir(s.config), engineOpts.Cluster, s.log)
+		engineOpts.Shards, err = chooseShards(s.requests, dataDir(s.config), engineOpts.Cluster, s.log)
 		if err != nil {
 			return err
 		}

@@ -42,11 +42,13 @@ func configuredShards(c *config.Loaded) int {
 
 // chooseShards returns the number of shards for a node without storage.shards, or 0 if its data
 // directory already has one. It waits for the other nodes; see ADR 0134.
-func chooseShards(dir string, c *engine.Cluster, log *slog.Logger) (int, error) {
+func chooseShards(
+	ctx context.Context, dir string, c *engine.Cluster, log *slog.Logger,
+) (int, error) {
 	if _, err := os.Stat(filepath.Join(dir, "KALAMDB")); !errors.Is(err, fs.ErrNotExist) {
 		return 0, nil // engine.Open reports any other error
 	}
-	ctx, cancel := cluster.Starting(context.Background(), c.StartTimeout, c.Stop)
+	ctx, cancel := cluster.Starting(ctx, c.StartTimeout, c.Stop)
 	defer cancel()
 	for round := 0; ; round++ {
 		shards, missing, err := askShards(ctx, c)

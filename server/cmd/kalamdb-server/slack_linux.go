@@ -11,8 +11,8 @@ const (
 )
 
 // relaxTimers lets the kernel end the threads' sleeps a little later, unless the operator has
-// chosen a slack, as with systemd's TimerSlackNSec. While a thread waits for the disk, the runtime's
-// monitor otherwise wakes every 70 µs, which takes a quarter of the processor time of a lone write.
+// chosen a slack, as with systemd's TimerSlackNSec. Otherwise the runtime's monitor wakes every
+// 70 µs while a thread waits for the disk, which takes a fifth of a lone write's processor time.
 func relaxTimers() {
 	slack, _, errno := syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_GET_TIMERSLACK, 0, 0)
 	if errno == 0 && time.Duration(slack) == defaultTimerSlack {
