@@ -109,18 +109,23 @@ func TestFlow_storesPositionsAfterAlter(t *testing.T) {
 	s.open()
 	s.schema()
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders WHEN NEW.n = 1 DO (SELECT 1)")
-	awaitStored := func(seq int64) {
+	awaitStored := func(seq int64, meanwhile func()) {
 		s.await("the positions to be stored", func() bool {
+			meanwhile()
 			var stored struct{ Seen clock.Seq }
 			_, err := s.Flows().(*flows.Service).On(1).Get(catalog.KeptCursors, "positions", &stored)
 			return err == nil && int64(stored.Seen) >= seq
 		})
 	}
-	awaitStored(1)
+	awaitStored(1, func() {})
 	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
 	seq := s.run(user("alice"), "SELECT _seq FROM shop.orders").Rows[0][0].Int()
-	s.run(root, "ALTER TABLE shop.orders ADD COLUMN extra INT")
-	awaitStored(seq)
+	// Only a change after the evaluation counts, and nothing shows when that has happened.
+	changes := 0
+	awaitStored(seq, func() {
+		changes++
+		s.run(root, fmt.Sprintf("ALTER TABLE shop.orders SET (FLUSH_POLICY = 'rows:%d')", 1000+changes))
+	})
 }
 
 // awaitCursors waits until the stored positions of alice's shard have a number of flows that are behind.

@@ -235,7 +235,7 @@ func TestExamine_rights(t *testing.T) {
 		}
 		return query(ctx, sql)
 	}
-	const want = "hint newest rows, settings, strangers, sign-in: Not checked, because your role doesn't have access."
+	const want = "hint newest rows, rows in use, settings, strangers, sign-in: Not checked, because your role doesn't have access."
 	if got := examine(t, s); len(got) != 1 || got[0] != want {
 		t.Errorf("got %q", got)
 	}

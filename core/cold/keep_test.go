@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/job"
-	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -106,10 +105,9 @@ func TestFlush_TakesOnlyIdleRows(t *testing.T) {
 	b.autoFlush(0, 0, 0)
 	b.watch(move, period, 0, 0) // all rows are young
 
-	for i := range 40 * rowuse.SampleEvery {
-		b.Run(alice, fmt.Sprintf("SELECT content FROM chat.messages WHERE conversation = 1 AND id = %d", i))
-		b.Run(bob, fmt.Sprintf("SELECT content FROM chat.messages WHERE conversation = 1 AND id > %d LIMIT 5", i))
-	}
+	b.Run(alice, "SELECT content FROM chat.messages WHERE conversation = 1 AND id = 5")
+	b.Run(alice, "SELECT MAX(content) FROM chat.messages") // a long scan does not count
+	b.Run(bob, "SELECT content FROM chat.messages WHERE conversation = 1 AND id > 5 LIMIT 5")
 	b.Close()
 	b.Open()
 	b.watch(move, period, 1000, 1) // those of alice's second day, which nobody has read

@@ -92,6 +92,9 @@ func (e *Engine) openFlushes(ctx context.Context) error {
 		DB: e.db, Catalog: e.catalog, Tier: e.cold, Held: e.held, Parts: e.shardWork,
 		Wiring: wiring.Flush{Machine: e.machine}, Policy: policy, Now: e.opts.Now,
 	}
+	if e.InCluster() {
+		flusher.Wiring.CollectReads = e.newReadCollector()
+	}
 	if e.disk != nil {
 		flusher.Wiring.Disk = e.disk
 	}

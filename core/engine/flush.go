@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -86,7 +87,7 @@ func (e *Engine) flushDefault(ctx context.Context, name string, ifNew int) (n in
 	return ifNew, e.tables.Put(ctx, counters, name, ifNew, 0)
 }
 
-// trackRowUse records the reads of rows if flushes go by them. It saves them every hour and at the
+// trackRowUse records the reads of rows if flushes go by them. It saves them regularly and at the
 // end, in the format of docs/format/shard.md.
 func (e *Engine) trackRowUse() error {
 	idleTime, reads, key := e.opts.Flush.IdleTime, e.cold.RowUse(), []byte("reads")
@@ -103,22 +104,61 @@ func (e *Engine) trackRowUse() error {
 	if err != nil {
 		return err
 	}
-	reads.Start(stored, e.opts.Now)
+	reads.Start(e.opts.Now)
+	reads.Merge(stored)
 	e.loops = append(e.loops, func(ctx context.Context) {
 		for ctx.Err() == nil {
-			_ = retry.Sleep(ctx, time.Hour) // at the end, save once more
-			encoded := reads.Encode(e.opts.Now().Add(-idleTime))
-			if encoded == nil {
+			_ = retry.Sleep(ctx, min(max(idleTime/32, time.Second), time.Hour)) // then save once more
+			if !reads.Changed() {
 				continue
 			}
 			var b store.Batch
-			b.Put(node, key, encoded)
-			if err := e.db.Commit(&b, false); err != nil {
+			b.Put(node, key, reads.Encode("", e.opts.Now().Add(-idleTime)))
+			if err := e.db.Commit(&b, true); err != nil {
 				e.opts.Logger.Warn("could not save which rows are in use", "error", err)
 			}
 		}
 	})
 	return nil
+}
+
+// newReadCollector returns wiring.Flush.CollectReads.
+func (e *Engine) newReadCollector() func(context.Context, keyspace.Name, time.Time) bool {
+	const chunkBytes, patience = 256 << 10, 30 * time.Second
+	type request struct {
+		Partition keyspace.Name `json:"partition"`
+		Since     time.Time     `json:"since"`
+	}
+	reads := e.cold.RowUse()
+	ask := remote.New(e.nodes, "recent reads",
+		func(_ context.Context, _ ident.ShardID, r request, emit func([]byte) error) error {
+			for chunk := range slices.Chunk(reads.Encode(r.Partition, r.Since), chunkBytes) {
+				if err := emit(chunk); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	return func(ctx context.Context, partition keyspace.Name, since time.Time) bool {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		all := true
+		for _, n := range e.Holders(ident.SystemShard) {
+			if n.ID == e.log.Node() {
+				continue
+			}
+			if !e.Answers(n.ID) {
+				all = false
+				continue
+			}
+			chunks, err := ask.On(ctx, n.ID, request{partition, since})
+			if reads.Merge(slices.Concat(chunks...)); err != nil {
+				e.opts.Logger.Warn("could not ask which rows are in use", "node", n.ID, "error", err)
+				all = false
+			}
+		}
+		return all
+	}
 }
 
 // storageOfJob implements job.Options.StorageOf.

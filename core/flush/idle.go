@@ -14,9 +14,9 @@ import (
 // long. A write then makes no owner due, so the journal is of no use. The shard is scanned once in
 // a period instead, and the flushes in between only update the checkpoint.
 //
-// A node knows only the reads that it has served. So the period counts only the time in which the
-// node has been flushing the shard. A new leader, or a server that was off for a week, watches for
-// a whole period before it takes rows for idle.
+// The period counts only the time in which the node has been flushing the shard, so a server that
+// was off for a week does not take all rows for idle. Each node records the reads that it serves,
+// and the leader collects them before a scan. It waits one more period for a node that is away.
 
 const (
 	// remoteIdleDivisor shortens the idle time for a remote storage. Rows that go there free the
@@ -37,7 +37,7 @@ func (f *shardFlush) usage() usage {
 	since := f.now.Add(-f.rule.IdleTime)
 	recent, reads := clock.SeqAt(since), f.Tier.RowUse()
 	return func(owner ident.UserID, seq clock.Seq) bool {
-		return seq >= recent || reads.ReadSince(uint32(f.part.ID), owner, seq, since)
+		return seq >= recent || reads.ReadSince(f.part.Name, owner, seq, since)
 	}
 }
 
@@ -73,7 +73,8 @@ func (f *shardFlush) flushIdle(ctx context.Context) error {
 	case gap <= f.rule.IdleTime: // the reads before the gap still count
 		f.next.Watched = last.Watched
 	}
-	if f.next.Watched >= (Policy{IdleTime: f.rule.IdleTime, MaxAge: f.Policy.MaxAge}).scanPeriod() {
+	period := Policy{IdleTime: f.rule.IdleTime, MaxAge: f.Policy.MaxAge}.scanPeriod()
+	if f.next.Watched >= period && (f.collectReads(ctx) || f.next.Watched >= 2*period) {
 		if err := f.flushAll(ctx); err != nil {
 			return err
 		}
@@ -81,4 +82,10 @@ func (f *shardFlush) flushIdle(ctx context.Context) error {
 	}
 	f.report(job.Done{Walked: max(total-f.written, 0)})
 	return f.saveCheckpoint()
+}
+
+// collectReads adds the reads of the other nodes, and reports whether all have answered.
+func (f *shardFlush) collectReads(ctx context.Context) bool {
+	collect := f.Wiring.CollectReads
+	return collect == nil || collect(ctx, f.part.Name, f.now.Add(-f.rule.IdleTime))
 }

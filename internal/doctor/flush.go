@@ -51,10 +51,14 @@ func newestRows(ctx context.Context, s *Server) (found []Finding, err error) {
 // rowsInUse suggests flush.idle_time where it is off by default. It does not wait for slow reads,
 // because rows that have become cold stay cold.
 func rowsInUse(ctx context.Context, s *Server) ([]Finding, error) {
+	settings, err := s.Query(ctx, "SELECT name FROM system.settings "+
+		"WHERE name = 'flush.idle_time' AND value = '0s' AND source = 'default' "+
+		"OR name = 'storage.engine' AND value IN ('pebble', 'badger') ORDER BY name")
+	if err != nil || len(settings) != 2 || settings[0][0] != "flush.idle_time" {
+		return nil, err
+	}
 	tables, err := s.Query(ctx, "SELECT namespace, name FROM system.tables "+
-		"WHERE flush_policy = 'default' AND NOT use_user_storage AND 2 = (SELECT COUNT(*) "+
-		"FROM system.settings WHERE name = 'flush.idle_time' AND value = '0s' AND source = 'default' "+
-		"OR name = 'storage.engine' AND value IN ('pebble', 'badger')) ORDER BY namespace, name")
+		"WHERE flush_policy = 'default' AND NOT use_user_storage ORDER BY namespace, name")
 	if err != nil || len(tables) == 0 {
 		return nil, err
 	}

@@ -44,7 +44,12 @@ func planMemory(c *config.Config, o *engine.Options, log *slog.Logger) {
 	o.CacheBytes, o.Cold.CacheBytes, o.Cold.FileBytes = cacheSizes(c, available, limits.Total)
 	log.Info("memory", "available", readable(available), "budget", readable(limits.Total),
 		"per_user", readable(limits.User), "live_per_user", readable(limits.UserLive),
-		"store_cache", readable(o.CacheBytes), "cold_cache", readable(o.Cold.CacheBytes))
+		"store_cache", readable(o.CacheBytes), "cold_cache", readable(o.Cold.CacheBytes),
+		"cold_files", readable(o.Cold.FileBytes))
+	if caches := o.CacheBytes + o.Cold.CacheBytes + o.Cold.FileBytes; caches+limits.Total > available {
+		log.Warn("the caches and limits.memory together exceed the available memory, so the server "+
+			"may be killed; lower them", "caches", readable(caches))
+	}
 }
 
 // cacheSizes returns the configured sizes, with defaults that grow with the memory budget. The

@@ -42,7 +42,7 @@ func TestLoad_Defaults(t *testing.T) {
 		l.Storage.Durability != config.DurabilitySync {
 		t.Errorf("storage = %+v", l.Storage)
 	}
-	if l.Storage.CacheSize() != 64*config.MiB {
+	if l.Storage.CacheSize() != 0 { // the server sizes it by the memory
 		t.Errorf("cache size = %s", l.Storage.CacheSize())
 	}
 	if filepath.Base(l.Storage.DataDir) != "data" || !filepath.IsAbs(l.Storage.DataDir) {

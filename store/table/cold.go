@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
@@ -42,14 +43,11 @@ type Owner struct {
 	User ident.UserID
 }
 
-// noteRead records the use of a row that was looked up, or at which a walk began. The other rows
-// of a walk don't count, since reading neighbours costs as little when they are cold.
-func (t *Table) noteRead(u ident.UserID, rec *row.Record) {
-	if rec.Cold || !rowuse.Sample() {
-		return
-	}
-	if c, ok := t.Cold.(interface{ RowUse() *rowuse.Tracker }); ok {
-		c.RowUse().Record(uint32(t.Part.ID), u, rec.Seq)
+// noteRead records the use of a row that was looked up, or at which a short walk ended. A long walk
+// does not count: it costs no more when its rows are cold, and backups make one every night.
+func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
+	if c, ok := t.Cold.(rowuse.Source); ok {
+		c.RowUse().Record(t.Part.Name, u, seq)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -18,7 +19,8 @@ type Finder struct {
 	cursor store.Cursor
 	blocks pinned
 
-	fetches int
+	fetches  int
+	notedDay int64 // of the last row whose use was recorded
 }
 
 // Finder returns a Finder of a user's records.
@@ -36,7 +38,10 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 	if err := rec.Parse(raw); err != nil {
 		return false, err
 	}
-	f.table.noteRead(f.user, rec)
+	if day := rowuse.Day(rec.Seq); day != f.notedDay && !rec.Cold {
+		f.notedDay = day
+		f.table.noteRead(f.user, rec.Seq)
+	}
 	return true, nil
 }
 

@@ -119,9 +119,6 @@ func (r *Rows) Next() bool {
 		if r.err = r.rec.Parse(r.it.Value()); r.err != nil {
 			return false
 		}
-		if r.read == 1 && !r.headers {
-			r.table.noteRead(r.user, &r.rec)
-		}
 		switch {
 		case !r.need.Filter.Covers(r.rec.Seq):
 			continue
@@ -260,6 +257,9 @@ func (r *Rows) Err() error {
 
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (r *Rows) Close() error {
+	if r.read > 0 && r.read <= longLook && !r.headers {
+		r.table.noteRead(r.user, r.rec.Seq)
+	}
 	r.scan.close()
 	r.run = nil
 	r.blocks.release(&r.table)

@@ -47,8 +47,8 @@ func (t Table) Get(ctx context.Context, v *store.View, user ident.UserID, pk []b
 	row.Record, bool, error,
 ) {
 	rec, found, err := t.Peek(v, user, pk)
-	if found {
-		t.noteRead(user, &rec)
+	if found && !rec.Cold {
+		t.noteRead(user, rec.Seq)
 	}
 	if rec.Cold {
 		rec, err = t.thaw(ctx, v, user, rec)

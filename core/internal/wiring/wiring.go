@@ -10,9 +10,11 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
@@ -46,6 +48,9 @@ type Flush struct {
 	Machine *apply.Machine
 	// Disk has the data directory. It is nil if there is none.
 	Disk DiskSpace
+	// CollectReads adds the other nodes' reads of a partition to this node's, and reports whether
+	// all have answered. It is nil on a single server.
+	CollectReads func(ctx context.Context, partition keyspace.Name, since time.Time) bool
 }
 
 // DiskSpace reports the free and total bytes of a disk.

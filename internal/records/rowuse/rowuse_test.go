@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 )
 
@@ -14,25 +15,28 @@ func TestTracker(t *testing.T) {
 	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
 	start, written := now, clock.SeqAt(now.AddDate(0, -1, 0))
 	var before, after rowuse.Tracker
-	before.Record(1, "off", written)
-	before.Start([]byte("another format"), func() time.Time { return now })
-	before.Record(1, "expired", written)
+	before.Record("t/1", "off", written)
+	before.Start(func() time.Time { return now })
+	before.Record("t/1", "expired", written)
 	now = now.Add(time.Hour)
-	before.Record(1, "ann", written)
-	after.Start(before.Encode(start.Add(time.Minute)), time.Now)
-	if again := before.Encode(start); again != nil {
-		t.Errorf("encoded %d bytes although nothing was read", len(again))
+	before.Record("t/1", "ann", written)
+	before.Record("t/2", "ann", written)
+	if !before.Changed() || before.Changed() {
+		t.Error("want a change to be reported once")
 	}
+	after.Start(func() time.Time { return start })
+	after.Merge(before.Encode("t/1", start.Add(time.Minute)))
+	after.Record("t/1", "ann", written) // an older read
 	for _, c := range []struct {
-		partition uint32
+		partition keyspace.Name
 		owner     ident.UserID
 		later     time.Duration // than the row that was read
 		since     time.Time
 		want      bool
 	}{
-		{1, "ann", 0, now, true}, {1, "ann", time.Hour, start, true}, {1, "ann", 24 * time.Hour, start, false},
-		{1, "ann", 0, now.Add(time.Second), false}, {2, "ann", 0, start, false},
-		{1, "off", 0, start, false}, {1, "expired", 0, start, false},
+		{"t/1", "ann", 0, now, true}, {"t/1", "ann", time.Hour, start, true}, {"t/1", "ann", 24 * time.Hour, start, false},
+		{"t/1", "ann", 0, now.Add(time.Second), false}, {"t/2", "ann", 0, start, false},
+		{"t/1", "off", 0, start, false}, {"t/1", "expired", 0, start, false},
 	} {
 		if got := after.ReadSince(c.partition, c.owner, clock.SeqAt(written.Time().Add(c.later)), c.since); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
@@ -43,15 +47,15 @@ func TestTracker(t *testing.T) {
 func TestTracker_keepsRegularReadsWhenFull(t *testing.T) {
 	now := time.Now()
 	var reads rowuse.Tracker
-	reads.Start(nil, func() time.Time { return now })
+	reads.Start(func() time.Time { return now })
 	for i := range 1_000_000 {
 		if i%1000 == 0 {
-			if i > 0 && !reads.ReadSince(1, "regular", 0, now) {
+			if i > 0 && !reads.ReadSince("t/1", "regular", 0, now) {
 				t.Fatalf("forgotten after %d other owners", i)
 			}
 			now = now.Add(time.Second)
-			reads.Record(1, "regular", 0)
+			reads.Record("t/1", "regular", 0)
 		}
-		reads.Record(1, ident.UserID(fmt.Sprint(i)), 0)
+		reads.Record("t/1", ident.UserID(fmt.Sprint(i)), 0)
 	}
 }

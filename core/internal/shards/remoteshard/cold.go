@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -21,6 +22,14 @@ func Cold(v *store.View, local table.Cold) table.Cold {
 }
 
 type coldRows struct{ local table.Cold }
+
+// RowUse implements rowuse.Source.
+func (c coldRows) RowUse() *rowuse.Tracker {
+	if local, ok := c.local.(rowuse.Source); ok {
+		return local.RowUse()
+	}
+	return nil
+}
 
 type fetchRequest struct {
 	partitionRef
