@@ -19,8 +19,8 @@ type Finder struct {
 	cursor store.Cursor
 	blocks pinned
 
-	fetches  int
-	notedDay int64 // of the last row whose use was recorded
+	fetches  int32
+	notedDay int32 // of the last row whose use was recorded
 }
 
 // Finder returns a Finder of a user's records.
@@ -38,7 +38,7 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 	if err := rec.Parse(raw); err != nil {
 		return false, err
 	}
-	if day := rowuse.Day(rec.Seq); day != f.notedDay && !rec.Cold {
+	if day := int32(rowuse.Day(rec.Seq)); day != f.notedDay && !rec.Cold {
 		f.notedDay = day
 		f.table.noteRead(f.user, rec.Seq)
 	}
@@ -55,7 +55,7 @@ func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found boo
 }
 
 // Fetches returns how often Get has needed a cold row that was not in memory.
-func (f *Finder) Fetches() int { return f.fetches }
+func (f *Finder) Fetches() int { return int(f.fetches) }
 
 // cached gives a cold record its payload if that is in memory, and reports whether it is.
 func (f *Finder) cached(rec *row.Record) bool { return f.blocks.thaw(&f.table, rec) }
