@@ -18,7 +18,7 @@ const (
 	coldUser    = "reader0"
 	mostLikes   = 1000
 	manyAuthors = 977
-	rounds      = 7 // of what is told as a median
+	rounds      = 7 // runs whose median is reported
 )
 
 // message is a row of the table.
