@@ -34,7 +34,7 @@ required_programs() {
 # use_defaults unsets the variables with which a suite could run less than it should.
 use_defaults() {
     unset MAKEFLAGS ONLY SOAK KALAM_TEST_URL KALAM_TEST_ENGINE PYTEST_ADDOPTS \
-        $(sed -nE '/^JOBS/d; s/^([A-Z_]+) *\?=.*/\1/p' Makefile)
+        $(cat Makefile mk/*.mk 2> /dev/null | sed -nE '/^JOBS/d; s/^([A-Z_]+) *\?=.*/\1/p')
 }
 
 # lock_clone exits if other suites are running in this clone, since they would share their logs. The

@@ -54,6 +54,9 @@ func TestTypos_fail_system(t *testing.T) {
 func TestSuites_areTargetsAndInTestAll_system(t *testing.T) {
 	r := newRepository(t)
 	r.write("Makefile", read(t, "Makefile"))
+	for _, name := range strings.Fields(regexp.MustCompile(`(?m)^include (.*)`).FindStringSubmatch(read(t, "Makefile"))[1]) {
+		r.write(name, read(t, name))
+	}
 	all, targets := r.suites("all"), strings.Fields(r.passes("make -npq Makefile | grep ^.PHONY:"))
 	for _, suite := range append(r.suites("gate"), all...) {
 		if !slices.Contains(targets, suite) {
