@@ -88,7 +88,7 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
     def untag(match: re.Match[str]) -> str:
         return f'{match[1]} title="{match[2]}"' if "." in match[2] else match[1]
 
-    if here.startswith(("adr/", "format/")) or source == "CHANGELOG.md":
+    if here.startswith(("adr/", "format/", "changelog/")):
         page.meta["search"] = {"boost": 0.2}  # the guides come first
     return TAGGED_FENCE.sub(untag, CODE_OR_LINK.sub(relink, markdown))
 

@@ -82,7 +82,7 @@ func TestWebhook_upgradeGuideFindsDoubleCredits(t *testing.T) {
 	f.Run(root, `CREATE SHARED TABLE app.stripe_sessions (session TEXT PRIMARY KEY, payer TEXT, cents BIGINT);
 		INSERT INTO app.stripe_sessions VALUES ('cs_old', 'alice', 500), ('cs_new', 'alice', 500)`)
 	f.report("cs_new", "completed", "paid")
-	seed, find, _ := strings.Cut(sqlInPage(t, "operate/upgrade.md", "### Stripe payments"), ";")
+	seed, find, _ := strings.Cut(sqlInPage(t, "changelog/0.5.0.md", "### Stripe payments"), ";")
 	f.Run(root, seed)
 	f.report("cs_old", "completed", "paid")
 	f.Want(root, "alice 1500 1000", find)
