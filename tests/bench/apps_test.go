@@ -81,7 +81,7 @@ func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 		assistantSource + "Account.tsx":  {kysely(walletSQL) + ")"},
 		assistantSource + "Sidebar.tsx":  {kysely(chatsSQL) + ";"},
 		assistantSource + "Header.tsx":   {kysely(chatTitleSQL) + ","},
-		assistantSource + "Chat.tsx":     {kysely(turnsSQL) + ";"},
+		assistantSource + "turns.ts":     {kysely(turnsSQL) + ";"},
 		assistantSource + "Composer.tsx": {with(askSQL, "CALL", `call("`, "USING (?)", `", { prompt, chat_id:`)},
 		assistantSource + "Notes.tsx":    {kysely(notesSQL) + ")"},
 

@@ -2,9 +2,9 @@ import { KalamError } from "@kalamdb/client";
 import { useSmoothText } from "@kalamdb/client/react";
 import { ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
 import { useEffect, useState } from "react";
-import type { TurnRow } from "./Chat";
 import { db } from "./db";
 import { Markdown } from "./Markdown";
+import type { TurnRow } from "./turns";
 import { Problem } from "./ui/Problem";
 import { useAction } from "./ui/useAction";
 

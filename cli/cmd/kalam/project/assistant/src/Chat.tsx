@@ -1,21 +1,12 @@
-import type { RowOf } from "@kalamdb/client";
 import { useLive } from "@kalamdb/client/react";
 import { Sparkles } from "lucide-react";
 import { useEffect, useRef } from "react";
 import { Composer } from "./Composer";
-import { q } from "./db";
 import { Header } from "./Header";
 import { useRoute } from "./route";
 import { Turn } from "./Turn";
+import { turnsOf } from "./turns";
 import { Problem } from "./ui/Problem";
-
-const turnsOf = (chat: string) => q
-  .selectFrom("turns")
-  .select(["id", "chat", "question", "file", "answer", "parts", "state", "problem", "stopping", "cost", "label", "undone"])
-  .where("chat", "=", chat)
-  .orderBy("id", "asc");
-
-export type TurnRow = RowOf<typeof turnsOf>;
 
 export function Chat() {
   const { chat = "", turn: found } = useRoute();

@@ -1,7 +1,7 @@
 import { ArrowUp, Paperclip, Square, X } from "lucide-react";
 import { useRef, useState, type KeyboardEvent, type SyntheticEvent } from "react";
-import type { TurnRow } from "./Chat";
 import { call, db, q } from "./db";
+import type { TurnRow } from "./turns";
 import { IconButton } from "./ui/IconButton";
 import { Problem } from "./ui/Problem";
 import { useAction } from "./ui/useAction";
