@@ -9,14 +9,19 @@
 //	alice := engine.Identity{Caller: "alice", Role: ident.RoleUser}
 //	table, err := db.Query(ctx, alice, "SELECT * FROM chat.messages WHERE id = $1", 7)
 //
-// Use [Engine.Query] for small results, [Engine.Execute] for streamed results, batches
-// and transactions, and [Engine.Subscribe] for live queries. Each takes the caller's
+// A live query is a loop:
+//
+//	for change, err := range db.Watch(ctx, alice, "SELECT * FROM chat.messages") {
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(change.Type, change.Rows)
+//	}
+//
+// Start with [Open] and the methods that [Engine] lists. Each call takes the caller's
 // [Identity]. The engine trusts this identity and checks its permissions, so
 // authenticating users is up to your program. Failed statements return a *fault.Error
 // with the same codes as the HTTP API.
-//
-// An Engine is safe for concurrent use. It owns its background goroutines, and
-// [Engine.Close] waits for them. Only one process at a time can open a data directory.
 //
 // With the build tag kalamdb_lean, the engine supports a single node with Pebble or
 // Memory and local storages. It does not link the libraries for clusters, cloud
@@ -44,18 +49,21 @@ import (
 
 // Aliases for types of other packages, so that a program needs to import only this one.
 type (
-	// Identity is the caller of a request: a user id and a role, and optionally the user or
-	// group that the caller acts for.
+	// Identity is the caller of a request. Set Caller to a user id, and Role to ident.RoleUser, or
+	// to ident.RoleDBA for schema changes. Group selects a group's rows instead of the user's own.
 	Identity = session.Identity
-	// Request holds one or more SQL statements with their parameters and options.
+	// Request holds SQL statements. Set SQL and Params, or Batch, which Atomic makes a transaction.
+	// Namespace resolves unqualified table names, and RequestID makes a retry safe.
 	Request = exec.Request
 	// Query is one statement of Request.Batch, with its own parameters.
 	Query = exec.Query
-	// Result is the result of one statement. Its rows are valid only until the Sink returns.
+	// Result is the result of one statement: Columns and Rows, or the number of Affected rows. Its
+	// rows are valid only until the Sink returns.
 	Result = exec.Result
 	// Sink receives the results of a request in order. Returning an error ends the request.
 	Sink = exec.Sink
-	// Subscription describes the live query that [Engine.Subscribe] starts.
+	// Subscription describes the live query that [Engine.Subscribe] starts. Set SQL, Params and
+	// Notify, which is called when there are messages to poll, and must not block.
 	Subscription = exec.Subscription
 	// Session keeps a transaction open across requests. See [Engine.NewSession].
 	Session = exec.Session
@@ -66,7 +74,7 @@ type (
 	MemoryLimits = memory.Limits
 )
 
-// Table is the entire result of a statement, as returned by [Engine.Query].
+// Table is the entire result of [Engine.Query]: Columns and Rows, or the number of Affected rows.
 type Table exec.Table
 
 // Figure is a metric of the running engine. It also appears as a row of system.stats.
@@ -78,7 +86,17 @@ type Label = figures.Label
 // Spread is a histogram of durations, such as those of commits.
 type Spread = figures.Spread
 
-// Engine is an open database. Create one with [Open]. It is safe for concurrent use.
+// Engine is an open database. Create one with [Open]. Most programs need only these methods:
+//
+//   - [Engine.Query] runs a statement, and returns its whole result.
+//   - [Engine.Watch] runs a live query.
+//   - [Engine.Execute] streams large results, and runs batches and transactions.
+//   - [Engine.NewSession] keeps a transaction open across calls of Execute.
+//   - [Engine.Subscribe] runs a live query with pages and cursors.
+//   - [Engine.Close] waits for the engine's goroutines, and releases the data directory, which
+//     only one process at a time can open.
+//
+// The other methods exist for kalamdb-server. An Engine is safe for concurrent use.
 type Engine struct {
 	opts   Options
 	wiring wiring.Services

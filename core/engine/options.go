@@ -40,9 +40,19 @@ const (
 )
 
 // Options configures [Open]. The zero value opens a durable, standalone database on Pebble.
+// Most programs need at most the first four fields; the others are the settings of the server.
 type Options struct {
 	// Storage is the storage engine. The default is Pebble.
 	Storage Storage
+	// Flows enables flows and topics. Set it to the result of flows.Open, or leave it nil to run
+	// without them.
+	Flows func(context.Context, Host) (flows.Flows, error)
+	// Logger receives the engine's log. If it is nil, the log is discarded.
+	Logger *slog.Logger
+	// SyncInterval controls durability. If it is 0, a write is on disk before it is acknowledged.
+	// Otherwise writes are synced at this interval, and a crash can lose the last interval.
+	SyncInterval time.Duration
+
 	// Shards is the number of user shards. It is fixed when the directory is created. The
 	// default for a new directory is 10.
 	Shards int
@@ -57,10 +67,6 @@ type Options struct {
 	// work that frees space can run on a full disk. It is capped at 1/16 of the disk; 0 reserves
 	// nothing.
 	Reserve int64
-
-	// SyncInterval controls durability. If it is 0, a write is on disk before it is acknowledged.
-	// Otherwise writes are synced at this interval, and a crash can lose the last interval.
-	SyncInterval time.Duration
 
 	// RootPassword, if not empty, is set as root's password at every start. If it is empty and
 	// root has no password yet, one is generated and written to the file root_password in the
@@ -92,9 +98,6 @@ type Options struct {
 
 	// HistoryRetention is how long changes can be replayed. The default is 24 hours.
 	HistoryRetention time.Duration
-	// Flows enables flows and topics. Set it to the result of flows.Open, or leave it nil to run
-	// without them.
-	Flows func(context.Context, Host) (flows.Flows, error)
 	// Models configures the calls of named models.
 	Models ModelOptions
 	// Backups configures BACKUP and RESTORE.
@@ -173,8 +176,6 @@ type Options struct {
 	// description.
 	Settings func() [][]value.Value
 
-	// Logger receives the engine's log. If it is nil, the log is discarded.
-	Logger *slog.Logger
 	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
 }

@@ -95,10 +95,10 @@ func (e *Engine) Query(ctx context.Context, id Identity, sql string, params ...a
 	return t, err
 }
 
-// Subscribe starts a live query. It blocks only to compile the query; rows are read
-// when the caller polls the subscription. The caller must close the subscription. In a
-// cluster, the query runs on a node that has the rows, and resumes automatically if the
-// rows move to another node.
+// Subscribe starts a live query, like [Engine.Watch], but with all its options and messages.
+// It blocks only to compile the query; rows are read when the caller polls the subscription.
+// The caller must close the subscription. In a cluster, the query runs on a node that has the
+// rows, and resumes automatically if the rows move to another node.
 func (e *Engine) Subscribe(ctx context.Context, id Identity, sub Subscription) (
 	*live.Subscription, error,
 ) {
