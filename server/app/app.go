@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -226,6 +227,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	engineOpts := engineOptions(opts.Config, s.log)
 	engineOpts.JobKinds, engineOpts.Release = opts.JobKinds, s.build.Version
 	planMemory(s.config, &engineOpts, s.log)
+	engineOpts.Settings = func() [][]value.Value { return settingRows(opts.Config, &engineOpts) }
 	engineOpts.Cluster = s.node.engine(&s.config.Cluster, s.build.Version, stop)
 	signup, err := signupOptions(s.config, opts.Dev, s.log)
 	if err != nil {

@@ -119,6 +119,11 @@ func TestRun_SettingsAreATable(t *testing.T) {
 	if len(rows) != 1 || !strings.Contains(strings.Join(texts(rows[0]), " "), "77 10000 environment") {
 		t.Errorf("rows = %v", rows)
 	}
+	caches := s.MustSQL(t, servertest.Root(),
+		"SELECT name FROM system.settings WHERE name REGEXP 'cache_size|cold_files_size' AND value LIKE '%iB'")[0].Rows
+	if len(caches) != 4 {
+		t.Errorf("only these caches show their sizes in use: %v", caches)
+	}
 	all := s.MustSQL(t, servertest.Root(), "SELECT * FROM system.settings")[0].Rows
 	for _, row := range all {
 		for _, text := range texts(row) {

@@ -67,7 +67,8 @@ func cacheSizes(c *config.Config, available, budget int64) (store, coldRows, col
 		growth -= max(cache.set-cache.least, 0)
 	}
 	size := func(i int) int64 {
-		return cmp.Or(caches[i].set, caches[i].least+max(growth, 0)/16*caches[i].sixteenths)
+		sixteenth := max(growth, 0) / 16 >> 20 << 20 // in whole MiB
+		return cmp.Or(caches[i].set, caches[i].least+sixteenth*caches[i].sixteenths)
 	}
 	return size(0), size(1), size(2)
 }

@@ -110,9 +110,8 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			Groups: int64(c.UserLimits.Groups), ChargeGroups: c.UserLimits.ChargeGroups,
 			ChargeIndexes: c.UserLimits.ChargeIndexes,
 		},
-		Settings: func() [][]value.Value { return settingRows(c) },
-		Logger:   log,
-		Now:      failpoint.Now, // of a test that ends the server; else time.Now
+		Logger: log,
+		Now:    failpoint.Now, // of a test that ends the server; else time.Now
 	}
 }
 
@@ -132,12 +131,17 @@ func flushIdleTime(c *config.Loaded) time.Duration {
 }
 
 // settingRows returns the rows of system.settings: name, value, default value,
-// source, description.
-func settingRows(c *config.Loaded) [][]value.Value {
+// source, description. Sizes that depend on the memory have their values in o.
+func settingRows(c *config.Loaded, o *engine.Options) [][]value.Value {
+	inUse := c.Config
+	inUse.Storage.ColdCacheSize = config.Size(o.Cold.CacheBytes)
+	inUse.Storage.ColdFilesSize = config.Size(o.Cold.FileBytes)
+	inUse.Storage.Pebble.CacheSize = cmp.Or(c.Storage.Pebble.CacheSize, config.Size(o.CacheBytes))
+	inUse.Storage.Badger.CacheSize = cmp.Or(c.Storage.Badger.CacheSize, config.Size(o.CacheBytes))
 	var rows [][]value.Value
 	for _, s := range config.Settings() {
 		rows = append(rows, []value.Value{
-			value.NewText(s.Name()), value.NewText(s.Value(&c.Config)),
+			value.NewText(s.Name()), value.NewText(s.Value(&inUse)),
 			value.NewText(s.Default), value.NewText(string(c.Source(s.Name()))),
 			value.NewText(s.Doc),
 		})
