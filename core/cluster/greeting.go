@@ -85,7 +85,8 @@ func (mine *Greeting) fits(theirs *Greeting, clocks, most time.Duration) error {
 			mine.Node, mine.Cluster, theirs.Node, theirs.Cluster)
 	case mine.Shards != theirs.Shards:
 		return fault.New(fault.InvalidParameter, "node %d has %d shards but node %d has %d; set "+
-			"storage.shards to the same value on all nodes before their first start",
+			"storage.shards to the cluster's number on the new node, and start it with an empty "+
+			"data directory",
 			mine.Node, mine.Shards, theirs.Node, theirs.Shards)
 	case mine.Commands < theirs.Barrier && theirs.binds(mine):
 		return tooOld(mine, theirs)
