@@ -11,58 +11,55 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// applier is what the state machines of all groups hand their work to. One goroutine
-// takes it, so that the Machine has one user and a batch is shared by groups.
+// applier is the single goroutine that writes the committed entries of all groups to
+// the store. The apply.Machine therefore needs no locking, and groups share batches.
 type applier struct {
-	portions chan *portion
-	stalled  chan struct{} // closed when the node has failed
-	wg       sync.WaitGroup
+	applyRequests chan *applyRequest
+	stalled       chan struct{} // closed when the node has failed
+	wg            sync.WaitGroup
 
-	// Used by the goroutine only.
-	open     *openBatch
-	finished []applied
+	// Only the applier's goroutine uses these fields.
+	open         *openBatch
+	batchEntries []appliedEntry // the entries in the open batch
 }
 
-// portion is what a group has to apply, or another thing to be done in between.
-type portion struct {
+// applyRequest is work for the applier: a group's committed entries, or a function.
+type applyRequest struct {
 	g       *group
-	entries []indexed
-	do      func() error // in the place of entries; nothing is open while it runs
+	entries []committedEntry
+	do      func() error // if set, runs instead of entries, after the open batch is committed
 	done    chan struct{}
 	err     error
 }
 
-// indexed is an entry at its place in the Raft log.
-type indexed struct {
+type committedEntry struct {
 	*entry
 	index uint64
 	bytes int
 }
 
-// openBatch is the batch that is filled, over the state before it.
 type openBatch struct {
 	batch *store.Batch
-	view  *store.View
-	index map[*group]uint64
+	view  *store.View       // the store before the batch
+	index map[*group]uint64 // Raft index of each group's last entry in the batch
 }
 
-// applied is an entry of the open batch with what became of it.
-type applied struct {
+// appliedEntry is an entry in the open batch, with the outcomes of its commands.
+type appliedEntry struct {
 	g    *group
 	e    *entry
-	outs []apply.Outcome
+	outs []apply.Outcome // nil if the entry was skipped as a duplicate
 }
 
 func newApplier() applier {
-	return applier{portions: make(chan *portion), stalled: make(chan struct{})}
+	return applier{applyRequests: make(chan *applyRequest), stalled: make(chan struct{})}
 }
 
-// hand gives work to the applier and waits until it is done and visible, or the node has
-// failed.
-func (r *Log) hand(p *portion) error {
+// runOnApplier submits p and waits until its writes are visible, or the node has failed.
+func (r *Log) runOnApplier(p *applyRequest) error {
 	p.done = make(chan struct{})
 	select {
-	case r.portions <- p:
+	case r.applyRequests <- p:
 	case <-r.stalled:
 		return r.failed.Load()
 	}
@@ -75,8 +72,8 @@ func (r *Log) hand(p *portion) error {
 }
 
 func (r *Log) applyLoop() {
-	for first := range r.portions {
-		list := r.gather(first)
+	for first := range r.applyRequests {
+		list := r.gatherRequests(first)
 		if err := r.applyAll(list); err != nil {
 			if r.open != nil {
 				r.open.view.Release()
@@ -90,12 +87,12 @@ func (r *Log) applyLoop() {
 	}
 }
 
-// gather returns a portion with those of other groups that wait too.
-func (r *Log) gather(first *portion) []*portion {
-	list := []*portion{first}
+// gatherRequests returns first and the requests that other groups have waiting, without blocking.
+func (r *Log) gatherRequests(first *applyRequest) []*applyRequest {
+	list := []*applyRequest{first}
 	for len(list) < len(r.allGroups()) {
 		select {
-		case p, ok := <-r.portions:
+		case p, ok := <-r.applyRequests:
 			if !ok {
 				return list
 			}
@@ -107,9 +104,9 @@ func (r *Log) gather(first *portion) []*portion {
 	return list
 }
 
-// fail ends what the node can do. What is in the store is what was applied, so the
-// node goes on where it was once it is started again. The library is given no error,
-// at which it would end the process, but no answer until the log is closed.
+// fail stops all reads and applying after an unrecoverable error. The store holds
+// exactly what was applied, so a restart resumes from there. dragonboat would crash the
+// process on an error, so its calls into the state machine block until the Log closes.
 func (r *Log) fail(err error) {
 	f := fault.Wrap(fault.Internal, err, "apply the Raft log")
 	if !r.failed.CompareAndSwap(nil, f) {
@@ -123,10 +120,10 @@ func (r *Log) fail(err error) {
 	r.opts.OnFailed(f)
 }
 
-func (r *Log) applyAll(list []*portion) error {
+func (r *Log) applyAll(list []*applyRequest) error {
 	for _, p := range list {
 		if p.do != nil {
-			if err := r.flush(); err != nil {
+			if err := r.commitBatch(); err != nil {
 				return err
 			}
 			p.err = p.do()
@@ -138,20 +135,21 @@ func (r *Log) applyAll(list []*portion) error {
 			}
 		}
 	}
-	return r.flush()
+	return r.commitBatch()
 }
 
-// applyBytes bounds a batch.
+// applyBytes is the size above which the applier commits a batch and begins another.
 const applyBytes = 4 << 20
 
-// applyEntry adds an entry to the open batch. A trim or an erasure reads the state before
-// its batch only, so the batch is its own; what is visible behind a mark is what all replicas
-// have there, so that one has its own too.
-func (r *Log) applyEntry(g *group, e indexed) error {
-	// Release 0.1 packs an erasure behind other commands.
+// applyEntry adds an entry to the open batch, unless its ticket shows that it is a
+// duplicate. Some commands get a batch of their own (command.Command.Alone): a trim
+// or an erasure scans the store, which does not show the open batch, and the view
+// taken at a mark must be the same on all replicas.
+func (r *Log) applyEntry(g *group, e committedEntry) error {
+	// Check every command, because release 0.1 may put an erasure after others in an entry.
 	alone := slices.ContainsFunc(e.commands, (*command.Command).Alone)
 	if r.open != nil && (alone || r.open.batch.Bytes() > applyBytes) {
-		if err := r.flush(); err != nil {
+		if err := r.commitBatch(); err != nil {
 			return err
 		}
 	}
@@ -161,7 +159,7 @@ func (r *Log) applyEntry(g *group, e indexed) error {
 		}
 	}
 	r.open.index[g] = e.index
-	done := applied{g: g, e: e.entry}
+	done := appliedEntry{g: g, e: e.entry}
 	verdict, err := r.machine.Once(g.shard, e.Ticket)
 	if err != nil {
 		return err
@@ -176,22 +174,23 @@ func (r *Log) applyEntry(g *group, e indexed) error {
 			done.outs = append(done.outs, outs[0])
 		}
 	}
-	r.finished = append(r.finished, done)
-	g.grew(e.bytes)
+	r.batchEntries = append(r.batchEntries, done)
+	g.countApplied(e.bytes)
 	if !alone {
 		return nil
 	}
-	if err := r.flush(); err != nil {
+	if err := r.commitBatch(); err != nil {
 		return err
 	}
 	if m := e.commands[0].Mark; m != nil && verdict == apply.First {
-		r.marks.keep(markOf{g.shard, m.ID}, r.db.View())
+		r.marks.add(markKey{g.shard, m.ID}, r.db.View())
 	}
 	return nil
 }
 
-// flush commits the open batch, tells of it, and answers those who wait here.
-func (r *Log) flush() error {
+// commitBatch commits the open batch, if any. It then notifies live queries,
+// barriers and the local proposers of the batch's entries.
+func (r *Log) commitBatch() error {
 	o := r.open
 	if o == nil {
 		return nil
@@ -204,7 +203,7 @@ func (r *Log) flush() error {
 	for g, index := range o.index {
 		o.batch.Put(g.part, []byte(keyIndex), binary.BigEndian.AppendUint64(nil, index))
 	}
-	for _, d := range r.finished {
+	for _, d := range r.batchEntries {
 		r.audience.Hear(d.e.commands, d.outs)
 	}
 	if err := r.db.Commit(o.batch, false); err != nil {
@@ -213,7 +212,7 @@ func (r *Log) flush() error {
 	for g, index := range o.index {
 		g.applied.Store(index)
 	}
-	for _, d := range r.finished {
+	for _, d := range r.batchEntries {
 		if len(d.outs) > 0 {
 			r.clock.Observe(d.outs[len(d.outs)-1].Seq)
 			r.opts.Applied(d.g.shard, d.e.commands, d.outs)
@@ -224,17 +223,17 @@ func (r *Log) flush() error {
 		g.leases.applied(index)
 		g.progress.Tell()
 	}
-	for _, d := range r.finished {
-		r.answer(d)
+	for _, d := range r.batchEntries {
+		r.deliverOutcomes(d)
 	}
 	err := r.dropEmptied()
-	clear(r.finished)
-	r.finished = r.finished[:0]
+	clear(r.batchEntries)
+	r.batchEntries = r.batchEntries[:0]
 	return err
 }
 
 func (r *Log) dropEmptied() error {
-	for _, d := range r.finished {
+	for _, d := range r.batchEntries {
 		if err := apply.DropEmptied(r.db, d.outs); err != nil {
 			return err
 		}
@@ -242,20 +241,21 @@ func (r *Log) dropEmptied() error {
 	return nil
 }
 
-// answer tells who proposed an entry here and in this run. One that was not the first
-// of its ticket was answered by the first one, or came with a snapshot.
-func (r *Log) answer(d applied) {
+// deliverOutcomes completes the proposals of an entry that this process proposed. A
+// duplicate has no outcomes. If its proposals still wait, the first copy arrived
+// inside a snapshot, so their result is unknown.
+func (r *Log) deliverOutcomes(d appliedEntry) {
 	if d.e.Node != r.opts.Node || d.e.Run != r.run {
 		return
 	}
 	d.g.mu.Lock()
-	c := d.g.onWay[d.e.Number]
+	c := d.g.inflight[d.e.Number]
 	d.g.mu.Unlock()
 	switch {
 	case c == nil:
 	case d.outs == nil:
-		c.answer(nil, maybeWritten(d.g.shard))
+		c.finish(nil, maybeWritten(d.g.shard))
 	default:
-		c.answer(d.outs, nil)
+		c.finish(d.outs, nil)
 	}
 }

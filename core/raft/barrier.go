@@ -15,25 +15,33 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// readers are those who wait for a barrier of a group. One round is on the way; who
-// comes meanwhile waits for the next, which begins after they came.
-type readers struct {
-	mu      sync.Mutex
-	next    *round // nil when nobody waits for it
-	running bool
-	asked   time.Time // when the last barrier that succeeded began
+// barrierQueue lets the barriers of a group share ReadIndex rounds. One round runs
+// at a time. A barrier that arrives meanwhile waits for the next round, because the
+// running one may miss writes that were acknowledged after it began.
+type barrierQueue struct {
+	mu          sync.Mutex
+	next        *readRound // the round that has not begun yet; nil if no barrier waits for one
+	running     bool
+	lastSuccess time.Time // when the latest successful barrier began
 }
 
-type round struct {
+type readRound struct {
 	done chan struct{}
 	err  error
 }
 
-// pendingBarrier is a barrier on one group. It waits for a round, or under a lease for an index.
+// pendingBarrier is a barrier on one group. It waits for a ReadIndex round, or, if
+// round is nil because the replica holds a lease, until index is applied.
 type pendingBarrier struct {
 	g     *group
-	round *round
+	round *readRound
 	index uint64
+}
+
+// Barrier implements replica.Log. It uses a read lease if the replica holds one,
+// and otherwise a ReadIndex round.
+func (r *Log) Barrier(ctx context.Context, shards ...ident.ShardID) error {
+	return r.totals.countNoQuorum(r.barrier(ctx, shards))
 }
 
 func (r *Log) barrier(ctx context.Context, shards []ident.ShardID) error {
@@ -50,7 +58,7 @@ func (r *Log) barrier(ctx context.Context, shards []ident.ShardID) error {
 		}
 		p, leased := pendingBarrier{g: r.group(s)}, false
 		if p.index, leased = p.g.leases.readIndex(p.g.lastIndex); !leased || p.g.recovering() {
-			if p.round = p.g.join(); p.round == nil {
+			if p.round = p.g.joinNextRound(); p.round == nil {
 				return replica.ErrClosing
 			}
 		}
@@ -67,10 +75,10 @@ func (r *Log) barrier(ctx context.Context, shards []ident.ShardID) error {
 func (p pendingBarrier) wait(ctx context.Context, began time.Time) error {
 	if p.round == nil {
 		if p.g.awaitIndex(ctx, p.index) {
-			p.g.readers.passed(began)
+			p.g.barriers.recordSuccess(began)
 			return nil
 		}
-		if p.round = p.g.join(); p.round == nil {
+		if p.round = p.g.joinNextRound(); p.round == nil {
 			return replica.ErrClosing
 		}
 	}
@@ -82,13 +90,15 @@ func (p pendingBarrier) wait(ctx context.Context, began time.Time) error {
 	}
 }
 
-// usesLeases waits for the barrier, because the log is open before a start has raised it, and until
-// then a node could go back to a release that does not keep its promise.
+// usesLeases reports whether this node may hold and grant read leases. That
+// requires the cluster's command version to have reached release 0.4. Until then, a
+// node could be downgraded to a release that ignores the promises in lease.go.
 func (r *Log) usesLeases() bool {
 	return !r.opts.NoReadLeases && r.machine.CommandVersion() >= command.Release04
 }
 
-// lastIndex returns the end of the replica's durable log, which has all that it has acknowledged.
+// lastIndex returns the last index of the replica's durable log, which includes every
+// entry that the replica has acknowledged. Without a log, it returns math.MaxUint64.
 func (g *group) lastIndex() uint64 {
 	log := g.durable.Load()
 	if log == nil {
@@ -98,17 +108,18 @@ func (g *group) lastIndex() uint64 {
 	return last
 }
 
-// awaitIndex reports whether readers see the log up to an index soon. It does not wait long,
-// because the entry may never commit, or be one that the state machine does not get.
+// awaitIndex waits until readers see the log up to index, and reports false if that
+// takes over half a tick. The wait is short because the entry may never commit, or
+// may be of a kind that never reaches the state machine.
 func (g *group) awaitIndex(ctx context.Context, index uint64) bool {
-	if g.leases.shows(index) {
+	if g.leases.isVisible(index) {
 		return true
 	}
 	late := time.NewTimer(g.r.opts.RTT / 2)
 	defer late.Stop()
 	for {
 		progress := g.progress.Wait()
-		if g.leases.shows(index) {
+		if g.leases.isVisible(index) {
 			return true
 		}
 		select {
@@ -121,89 +132,90 @@ func (g *group) awaitIndex(ctx context.Context, index uint64) bool {
 	}
 }
 
-// passed records that a barrier which began at a time has succeeded.
-func (r *readers) passed(began time.Time) {
+func (r *barrierQueue) recordSuccess(began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if began.After(r.asked) {
-		r.asked = began
+	if began.After(r.lastSuccess) {
+		r.lastSuccess = began
 	}
 }
 
-// Fresh implements replica.Log by the last barrier. Where that is older than half of age,
-// another one is begun, so that a reader who comes again finds a fresh one.
+// Fresh implements replica.Log: it reports whether a successful barrier began
+// within age. If the latest is older than half of age, Fresh starts another in the
+// background, so that a frequent reader keeps getting true.
 func (r *Log) Fresh(s ident.ShardID, age time.Duration) bool {
 	if !r.Holds(s) {
 		return false
 	}
 	g := r.group(s)
-	g.readers.mu.Lock()
-	since := time.Since(g.readers.asked)
-	g.readers.mu.Unlock()
+	g.barriers.mu.Lock()
+	since := time.Since(g.barriers.lastSuccess)
+	g.barriers.mu.Unlock()
 	if since > age/2 {
-		g.join()
+		g.joinNextRound()
 	}
 	return since <= age
 }
 
-// join returns the round that begins next, nil once the log is closed.
-func (g *group) join() *round {
-	g.readers.mu.Lock()
-	defer g.readers.mu.Unlock()
-	if g.readers.next == nil {
-		g.readers.next = &round{done: make(chan struct{})}
+// joinNextRound returns the ReadIndex round that begins next, and makes sure that
+// it will run. It returns nil if the Log is closing.
+func (g *group) joinNextRound() *readRound {
+	g.barriers.mu.Lock()
+	defer g.barriers.mu.Unlock()
+	if g.barriers.next == nil {
+		g.barriers.next = &readRound{done: make(chan struct{})}
 	}
-	w := g.readers.next
-	if !g.readers.running {
-		if !g.r.begin(g.runRounds) {
-			g.readers.next = nil
+	w := g.barriers.next
+	if !g.barriers.running {
+		if !g.r.goUnlessClosed(g.runRounds) {
+			g.barriers.next = nil
 			return nil
 		}
-		g.readers.running = true
+		g.barriers.running = true
 	}
 	return w
 }
 
 func (g *group) runRounds() {
 	for {
-		g.readers.mu.Lock()
-		w := g.readers.next
-		if g.readers.next = nil; w == nil {
-			g.readers.running = false
-			g.readers.mu.Unlock()
+		g.barriers.mu.Lock()
+		w := g.barriers.next
+		if g.barriers.next = nil; w == nil {
+			g.barriers.running = false
+			g.barriers.mu.Unlock()
 			return
 		}
-		g.readers.mu.Unlock()
+		g.barriers.mu.Unlock()
 		w.err = g.readIndex()
 		close(w.done)
 	}
 }
 
-// An answer is waited for before another one is asked for, since one may be lost; those to
-// earlier asks count as well, for as long as readLife. A node that catches up with a long log
-// may need that.
+// A ReadIndex request or its response may be lost, so the request is repeated after
+// readRetryAfter. Responses to earlier requests still count for readIndexTimeout,
+// because a node that is catching up on a long log may take that long.
 const (
-	readAttempt = time.Second
-	readLife    = time.Minute
+	readRetryAfter   = time.Second
+	readIndexTimeout = time.Minute
 )
 
-// readStart is the state before an ask.
+// readStart is the time and the lease state just before a ReadIndex request.
 type readStart struct {
 	at     time.Time
 	leases roundStart
 }
 
-// readIndex returns once readers here see what the group had answered when it was
-// called.
+// readIndex runs one ReadIndex round. It returns once readers on this node see every
+// write that the group acknowledged before the call, or fails after Options.Timeout.
 func (g *group) readIndex() error {
 	deadline := time.Now().Add(g.r.opts.Timeout)
-	late := make(chan struct{}, 1) // has a value when an earlier ask was answered
+	late := make(chan struct{}, 1) // signalled when an earlier request succeeds
 	for {
-		changed, id := g.changed(), g.replica.Load()
+		changed, id := g.leaderChanged(), g.replica.Load()
 		began := readStart{time.Now(), g.leases.beginRound()}
 		rs, err := g.askReadIndex()
 		var result <-chan dragonboat.RequestResult
-		again := time.NewTimer(readAttempt)
+		again := time.NewTimer(readRetryAfter)
 		switch {
 		case err == nil:
 			result = rs.AppliedC()
@@ -216,7 +228,7 @@ func (g *group) readIndex() error {
 		waits := result != nil
 		select {
 		case res := <-result:
-			if g.answered(rs, res, began) {
+			if g.recordResponse(rs, res, began) {
 				return nil
 			}
 			waits = false
@@ -230,7 +242,7 @@ func (g *group) readIndex() error {
 			return replica.ErrClosing
 		}
 		if waits {
-			g.r.begin(func() { g.awaitLate(rs, began, late) })
+			g.r.goUnlessClosed(func() { g.awaitLate(rs, began, late) })
 		}
 		if stalled := g.r.opts.Stalled; stalled != nil && stalled(g.shard) {
 			return fault.New(fault.NoQuorum, "cannot read shard %d because this node has lost "+
@@ -244,22 +256,24 @@ func (g *group) readIndex() error {
 	}
 }
 
-// askReadIndex holds reads back during a recovery. If one is pending when the last other voter is
-// removed, the library never confirms it, and from then on sends no heartbeats to new replicas.
+// askReadIndex sends a ReadIndex request, except during a recovery. If a request is
+// pending when the last other voter is removed, dragonboat never confirms it, and
+// from then on sends no heartbeats to new replicas.
 func (g *group) askReadIndex() (*dragonboat.RequestState, error) {
 	if g.recovering() {
 		return nil, dragonboat.ErrShardNotReady
 	}
-	return g.r.host.ReadIndex(raftShard(g.shard), readLife)
+	return g.r.host.ReadIndex(raftShard(g.shard), readIndexTimeout)
 }
 
-// awaitLate waits for an answer beside the next ask.
-func (g *group) awaitLate(rs *dragonboat.RequestState, began readStart, told chan<- struct{}) {
+// awaitLate keeps waiting for a ReadIndex request that is being repeated, and
+// signals succeeded if it completes after all.
+func (g *group) awaitLate(rs *dragonboat.RequestState, began readStart, succeeded chan<- struct{}) {
 	select {
 	case res := <-rs.AppliedC():
-		if g.answered(rs, res, began) {
+		if g.recordResponse(rs, res, began) {
 			select {
-			case told <- struct{}{}:
+			case succeeded <- struct{}{}:
 			default:
 			}
 		}
@@ -267,15 +281,16 @@ func (g *group) awaitLate(rs *dragonboat.RequestState, began readStart, told cha
 	}
 }
 
-// answered notes the answer to an ask that began at a time, and reports whether it is one.
-func (g *group) answered(
+// recordResponse reports whether a ReadIndex request succeeded. If so, it updates
+// the time of the last barrier and the lease state.
+func (g *group) recordResponse(
 	rs *dragonboat.RequestState, res dragonboat.RequestResult, began readStart,
 ) bool {
 	if !res.Completed() {
 		return false
 	}
 	rs.Release()
-	g.readers.passed(began.at)
+	g.barriers.recordSuccess(began.at)
 	var voters []uint64
 	if began.leases.needsVoters {
 		for id := range g.members() {

@@ -7,16 +7,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// The entries that a cut removes stay on the disk until their range is compacted. The library can
-// request that after each cut, but it panics if a replica's request has a lower index than one that
-// is still queued. A cut that keeps more entries than the one before it has such an index. So we
-// request the compactions ourselves, and only once the replica's previous one has finished.
+// Entries that are truncated from the log stay on disk until their range is
+// compacted. dragonboat can compact after each truncation, but it panics if a
+// replica's request has a lower index than one that is still queued. That happens
+// when a truncation keeps more entries than the previous one. So we request the
+// compactions ourselves, and only once the replica's previous one has finished.
 
-// compactInterval is how often the groups are checked for cuts that have not been compacted.
+// compactInterval is how often the groups are checked for truncated entries to compact.
 const compactInterval = time.Second
 
-// compactions orders the compactions of one replica. It holds the channel that is closed when the
-// latest one has finished. Only the goroutine that has taken that channel may request another.
+// compactions serializes the compactions of one replica. Its one element is the
+// channel that is closed when the latest compaction has finished. Only the
+// goroutine that has taken the element may request another compaction.
 type compactions chan (<-chan struct{})
 
 func newCompactions() compactions {
@@ -27,7 +29,7 @@ func newCompactions() compactions {
 	return c
 }
 
-// compact returns once the entries that were cut from the log so far have been compacted.
+// compact returns once the entries truncated from the log so far have been compacted.
 func (g *group) compact(ctx context.Context) error {
 	var latest <-chan struct{}
 	select {
@@ -39,7 +41,8 @@ func (g *group) compact(ctx context.Context) error {
 	if err := awaitCompaction(ctx, latest); err != nil {
 		return err
 	}
-	// The library refuses if nothing was cut since the last request, or the replica has stopped.
+	// dragonboat refuses if nothing was truncated since the last request, or the
+	// replica has stopped.
 	if op, err := g.r.host.RequestCompaction(raftShard(g.shard), g.replica.Load()); err == nil {
 		latest = op.ResultC()
 	}
@@ -55,7 +58,6 @@ func awaitCompaction(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// startCompacting compacts the logs in the background, until the Log closes.
 func (r *Log) startCompacting() {
 	ctx, cancel := context.WithCancel(r.life)
 	r.wg.Go(func() {

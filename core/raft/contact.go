@@ -6,17 +6,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Log.Leader names a leader only while the replica is in contact with it. The library sees to that
-// for a leader without a majority, and for a voter that gets no heartbeats. This file adds replicas
-// without a vote, and those whose responses can't be sent. It counts checks instead of time, so a
-// pause of this process is not taken for silence.
+// Log.Leader returns a leader only while the replica is in contact with it. dragonboat detects
+// the loss of contact for a leader without a majority, and for a voter that gets no heartbeats.
+// This file covers non-voting replicas, and those whose responses can't be sent. It counts
+// checks instead of time, so that a pause of this process is not mistaken for silence.
 const (
-	contactCheckTicks = 5 // in units of Options.RTT
-	probeAfterChecks  = 3
-	lostAfterChecks   = 5
+	contactCheckTicks = 5 // interval between checks, in units of Options.RTT
+	probeAfterChecks  = 3 // silent checks after which a ReadIndex round probes the leader
+	lostAfterChecks   = 5 // silent checks after which Log.Leader reports no leader
 )
 
-// noteResponses records the contact of the followers that have sent these messages.
+// noteResponses resets the count of silent checks for each group in which this node
+// has just sent a response to the leader.
 func (r *Log) noteResponses(sent []raftpb.Message) {
 	for i := range sent {
 		if m := &sent[i]; m.Type == raftpb.HeartbeatResp || m.Type == raftpb.ReplicateResp {
@@ -34,7 +35,7 @@ func (r *Log) checkContacts() {
 		quiet := follows && g.held.Load() && g.silentChecks.Add(1) >= probeAfterChecks
 		g.leaderMu.Unlock()
 		if quiet {
-			g.join() // a leader with pending reads sends no heartbeats to replicas without a vote
+			g.joinNextRound() // a leader with pending reads sends no heartbeats to replicas without a vote
 		}
 	}
 }

@@ -17,14 +17,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// digestPace is after how many keys it is looked whether somebody still waits.
-const digestPace = 1024
+const keysPerCancelCheck = 1024
 
-// DigestOf returns the digest of a shard's partitions as of a view, of all of its tables
-// when none is named: of each row the key, the seq, whether it was deleted and its
-// payload. Of a cold row it is the place in its segment: the log gives that to all
-// replicas, and the manifest has the checksum of the file. Replicas that have applied
-// the same entries have the same digest, whatever else each has.
+// DigestOf hashes the rows that v has in the named partitions, or, without names,
+// in all tables of the shard whose partition is part. It covers each row's key,
+// seq, deletion flag and payload. A cold row's payload is its position in a
+// segment, which is the same on all replicas; the manifest has the segment's
+// checksum. Replicas that have applied the same entries have the same digest.
 func DigestOf(
 	ctx context.Context, db *store.DB, v *store.View, part store.Partition, names ...keyspace.Name,
 ) (d replica.Digest, err error) {
@@ -49,7 +48,7 @@ func DigestOf(
 			if buf, err = digestRow(buf[:0], it.Key(), it.Value()); err == nil {
 				h.Write(buf)
 			}
-			if d.Keys++; err == nil && d.Keys%digestPace == 0 {
+			if d.Keys++; err == nil && d.Keys%keysPerCancelCheck == 0 {
 				err = ctx.Err()
 			}
 		}
@@ -82,8 +81,9 @@ func digestRow(dst, key, value []byte) ([]byte, error) {
 	return appendBytes(append(dst, byte(rec.Codec), state), rec.Payload), nil
 }
 
-// Mark names a place in the log of a shard, at which each replica keeps a view for
-// Digest. It is refused while the cluster's barrier is that of a release without marks.
+// Mark appends a mark to a shard's log and returns its id. When a replica applies
+// the mark, it saves a view for Digest, so that all replicas are compared at the
+// same position. Mark fails while the cluster's command version predates marks.
 func (r *Log) Mark(ctx context.Context, s ident.ShardID) (id uint64, err error) {
 	id = newMark()
 	out, err := r.Propose(ctx, &command.Command{
@@ -95,9 +95,10 @@ func (r *Log) Mark(ctx context.Context, s ident.ShardID) (id uint64, err error) 
 	return id, err
 }
 
-// Digest returns the digest of what this node's replica of a shard had at a mark; see
-// DigestOf. It waits for up to wait until the replica is there, and may be had once. The
-// mark is gone a minute after that, and when the replica came there by a snapshot.
+// Digest returns the digest of this node's replica of a shard as of a mark; see
+// DigestOf. It waits up to wait for the replica to apply the mark. A mark can be
+// used once, within a minute after it was applied. A replica that skipped the mark
+// by installing a snapshot has no view for it.
 func (r *Log) Digest(
 	ctx context.Context, s ident.ShardID, mark uint64, wait time.Duration, names ...keyspace.Name,
 ) (replica.Digest, error) {
@@ -106,7 +107,7 @@ func (r *Log) Digest(
 		return replica.Digest{}, replica.NotHere(s)
 	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
-	v, err := r.marks.take(waiting, markOf{s, mark})
+	v, err := r.marks.take(waiting, markKey{s, mark})
 	cancel()
 	if err != nil {
 		return replica.Digest{}, err

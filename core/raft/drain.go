@@ -8,10 +8,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Drain prepares the removal of this node's replica of a shard. A removed replica never learns the
-// outcome of the entries that it had proposed, so Drain waits for those, and holds back new ones
-// until the replica has stopped. Their statements then run on another node. If the replica stays,
-// they continue after half of Options.Timeout.
+// Drain prepares the removal of this node's replica of a shard. A removed replica never
+// learns the outcome of the entries that it has proposed, so Drain waits for those, and
+// holds back new ones until the replica has stopped. Their statements then run on another
+// node. If the replica is not removed, proposals resume after half of Options.Timeout.
 func (r *Log) Drain(ctx context.Context, s ident.ShardID) error {
 	g := r.group(s)
 	if g == nil || !g.held.Load() {
@@ -20,12 +20,12 @@ func (r *Log) Drain(ctx context.Context, s ident.ShardID) error {
 	taken := 0
 	release := func() {
 		for range taken {
-			<-g.room
+			<-g.inflightSlots
 		}
 	}
-	for taken < entriesOnWay {
+	for taken < maxInflightEntries {
 		select {
-		case g.room <- struct{}{}:
+		case g.inflightSlots <- struct{}{}:
 			taken++
 		case <-ctx.Done():
 			release()
@@ -33,7 +33,7 @@ func (r *Log) Drain(ctx context.Context, s ident.ShardID) error {
 		}
 	}
 	id := g.replica.Load()
-	if !r.begin(func() {
+	if !r.goUnlessClosed(func() {
 		defer release()
 		g.awaitStop(id, r.opts.Timeout/2)
 	}) {
@@ -42,17 +42,16 @@ func (r *Log) Drain(ctx context.Context, s ident.ShardID) error {
 	return nil
 }
 
-// awaitStop returns when a replica has stopped, the log is closing, or the wait is over.
 func (g *group) awaitStop(id uint64, wait time.Duration) {
-	deadline, look := time.NewTimer(wait), time.NewTicker(retryPause)
+	deadline, poll := time.NewTimer(wait), time.NewTicker(retryPause)
 	defer deadline.Stop()
-	defer look.Stop()
+	defer poll.Stop()
 	for g.replica.Load() == id {
 		if _, _, _, err := g.r.host.GetLeaderID(raftShard(g.shard)); err != nil {
 			return
 		}
 		select {
-		case <-look.C:
+		case <-poll.C:
 		case <-deadline.C:
 			return
 		case <-g.r.closing:

@@ -10,8 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// entry is what the Raft log of a group carries: commands that are applied one
-// after another, and who proposed them. Its bytes are in docs/format/raft.md.
+// entry is the payload of a Raft log entry: commands to apply in order, and a
+// ticket that identifies the proposal, so that duplicates can be skipped. See
+// docs/format/raft.md for the encoding.
 type entry struct {
 	apply.Ticket
 	commands []*command.Command
@@ -30,14 +31,14 @@ func (e *entry) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(e.commands)))
 	for _, c := range e.commands {
 		at := len(dst)
-		dst = append(dst, 0, 0, 0, 0) // its length, known after it is written
+		dst = append(dst, 0, 0, 0, 0) // placeholder for the command's length
 		dst = c.Append(dst)
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// parseEntry reads an entry. Its commands alias b.
+// parseEntry decodes an entry. Its commands alias b.
 func parseEntry(b []byte) (*entry, error) {
 	if len(b) < 5 || b[0] != entryFormat {
 		return nil, fault.New(fault.Corruption,
@@ -53,17 +54,17 @@ func parseEntry(b []byte) (*entry, error) {
 	for i := range fields {
 		n, size := binary.Uvarint(rest)
 		if size <= 0 {
-			return nil, errEntryCut
+			return nil, errMalformedEntry
 		}
 		fields[i], rest = n, rest[size:]
 	}
 	if fields[0] > uint64(ident.MaxNode) || fields[3] > uint64(len(rest)) {
-		return nil, errEntryCut
+		return nil, errMalformedEntry
 	}
 	e.Ticket = apply.Ticket{Node: ident.NodeID(fields[0]), Run: fields[1], Number: fields[2]}
 	for range fields[3] {
 		if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {
-			return nil, errEntryCut
+			return nil, errMalformedEntry
 		}
 		end := 4 + int(binary.BigEndian.Uint32(rest))
 		c, err := command.Parse(rest[4:end:end])
@@ -73,9 +74,9 @@ func parseEntry(b []byte) (*entry, error) {
 		e.commands, rest = append(e.commands, c), rest[end:]
 	}
 	if len(rest) > 0 {
-		return nil, errEntryCut
+		return nil, errMalformedEntry
 	}
 	return e, nil
 }
 
-var errEntryCut = fault.New(fault.Corruption, "a Raft log entry is malformed")
+var errMalformedEntry = fault.New(fault.Corruption, "a Raft log entry is malformed")

@@ -13,33 +13,34 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// group is what a node knows of one shard's Raft group, whether it has a replica of
-// it or not.
+// group is this node's state for one shard's Raft group. It exists even if the node
+// has no replica of the shard.
 type group struct {
 	r       *Log
 	shard   ident.ShardID
 	part    store.Partition
-	held    atomic.Bool   // a replica is here and readers may read it
-	replica atomic.Uint64 // its replica.ReplicaID
-	heldMu  sync.Mutex    // orders the start of a replica and replicaStopped
+	held    atomic.Bool   // this node has a replica that is ready for reads
+	replica atomic.Uint64 // replica.ReplicaID of this node's replica; 0 for none
+	heldMu  sync.Mutex    // serializes the start of a replica with replicaStopped
 	durable atomic.Pointer[replicaLog]
-	founded atomic.Bool // this run started the group anew, so its members may not be in the log yet
-	// gapFor is the count of the latest recovery whose gap this run has recorded.
+	founded atomic.Bool // this process created the group; the log may not list its members yet
+	// gapFor is the Recovery.Count of the latest recovery for which this process
+	// has recorded a gap in the seqs; see awaitsGap.
 	gapFor atomic.Uint32
 	// skippedLost is set once skipLostSeqs has recorded its gap.
 	skippedLost atomic.Bool
 
-	// The proposer. Only its goroutine gives numbers.
-	queue   chan *proposal
-	room    chan struct{} // has a token for each entry on the way
-	session *client.Session
-	number  uint64
-	mu      sync.Mutex
-	onWay   map[uint64]*carriage // by number; guarded by mu
+	// State of the proposer; see proposeLoop.
+	queue         chan *proposal
+	inflightSlots chan struct{} // a token for each entry in flight
+	session       *client.Session
+	number        uint64 // of the last ticket; only proposeLoop uses it
+	mu            sync.Mutex
+	inflight      map[uint64]*inflightEntry // by ticket number; guarded by mu
 
-	readers  readers
+	barriers barrierQueue
 	leases   leases
-	progress replica.News // of applied commands
+	progress replica.News // notified when entries have been applied
 	lastAck  lastAck
 	rejoin   rejoinState
 
@@ -50,8 +51,8 @@ type group struct {
 	machineState
 }
 
-// entriesOnWay bounds the entries of a group that are proposed and not applied.
-const entriesOnWay = 4
+// maxInflightEntries bounds a group's entries that this node has proposed but not applied.
+const maxInflightEntries = 4
 
 func newGroup(r *Log, s ident.ShardID) (*group, error) {
 	part, err := r.machine.Partition(s)
@@ -60,19 +61,20 @@ func newGroup(r *Log, s ident.ShardID) (*group, error) {
 	}
 	return &group{
 		r: r, shard: s, part: part, queue: make(chan *proposal, r.opts.Queue),
-		room:  make(chan struct{}, entriesOnWay),
-		onWay: make(map[uint64]*carriage), leadership: leadership{told: true},
+		inflightSlots: make(chan struct{}, maxInflightEntries),
+		inflight:      make(map[uint64]*inflightEntry), leadership: leadership{leaderReported: true},
 		leases:  leases{tick: r.opts.RTT, clock: newLeaseClock(), enabled: r.usesLeases},
 		session: r.host.GetNoOPSession(raftShard(s)), compactions: newCompactions(),
 	}, nil
 }
 
-// raftShard is the number that the library knows a shard by: it has none with 0.
+// raftShard returns dragonboat's id for a shard. Its ids start at 1.
 func raftShard(s ident.ShardID) uint64 { return uint64(s) + 1 }
 
-// group returns the group of a shard, nil when there is no such shard.
+// group returns the group of a shard, or nil if there is no such shard. It adds the
+// groups of shards that a split has created.
 func (r *Log) group(s ident.ShardID) *group {
-	if n := len(r.allGroups()); n > 0 && int(s) >= n && s <= r.db.LastShard() { // 0 while it opens
+	if n := len(r.allGroups()); n > 0 && int(s) >= n && s <= r.db.LastShard() { // n is 0 during Open
 		if err := r.addGroups(s); err != nil {
 			r.opts.Logger.Error("failed to add a shard", "shard", s, "error", err)
 		}
@@ -96,27 +98,27 @@ func (r *Log) addGroups(last ident.ShardID) error {
 		if err != nil {
 			return err
 		}
-		r.growing.Lock()
-		if !r.grown && r.groups.CompareAndSwap(old, new(append(slices.Clip(*old), g))) {
+		r.groupsMu.Lock()
+		if !r.groupsClosed && r.groups.CompareAndSwap(old, new(append(slices.Clip(*old), g))) {
 			r.wg.Go(g.proposeLoop)
 		}
-		closed := r.grown
-		r.growing.Unlock()
+		closed := r.groupsClosed
+		r.groupsMu.Unlock()
 		if closed {
 			return nil
 		}
 	}
 }
 
-// Holds implements replica.Log. A reader that asks after it has taken its view knows that
-// the view is not one of a snapshot that was half installed.
+// Holds implements replica.Log. Call it after taking a view: true then means that
+// the view does not show a partly installed snapshot.
 func (r *Log) Holds(s ident.ShardID) bool {
 	g := r.group(s)
 	return g != nil && g.held.Load()
 }
 
-// replicaStopped turns readers away after the library has not found a replica, unless another one
-// has been started since.
+// replicaStopped marks the shard as unreadable after dragonboat has reported that
+// replica id does not exist. It does nothing if another replica has started since.
 func (g *group) replicaStopped(id uint64) {
 	g.heldMu.Lock()
 	defer g.heldMu.Unlock()
@@ -125,5 +127,4 @@ func (g *group) replicaStopped(id uint64) {
 	}
 }
 
-// retryPause is how long is waited before what failed for now is tried again.
 const retryPause = 20 * time.Millisecond

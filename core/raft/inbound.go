@@ -10,38 +10,36 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// inboundFilter drops what the library must not receive: messages and snapshots for a previous
-// node at this address, those from lost nodes or for a shard that is being recovered here, and
-// everything once this node is known to have lost entries.
+// inboundFilter drops the messages and snapshots that dragonboat must not receive: those
+// for a previous node at this address, those from lost nodes, those for a shard that is
+// being recovered here, and all once this node has been rejected or has lost entries.
 type inboundFilter struct {
 	config.TransportFactory
 	r *Log
 }
 
-// replicaLog is the durable log of a started replica.
 type replicaLog struct {
 	dragonboat.ReadonlyLogReader
 	replica uint64
 }
 
-// Create implements config.TransportFactory.
 func (f inboundFilter) Create(
 	c config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler,
 ) raftio.ITransport {
 	t := f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
-		if batch.DeploymentId == c.GetDeploymentID() { // the library drops the others
+		if batch.DeploymentId == c.GetDeploymentID() { // dragonboat drops other clusters' batches
 			f.deliver(batch, messages)
 		} else {
 			messages(batch)
 		}
 	}, func(chunk raftpb.Chunk) bool {
-		return !f.shutsOut(chunk.ShardID, chunk.From, chunk.ReplicaID) && !f.halted() && chunks(chunk)
+		return !f.isBlocked(chunk.ShardID, chunk.From, chunk.ReplicaID) && !f.halted() && chunks(chunk)
 	})
 	f.r.standIn = standIn{messages}
 	return recoveryTransport{outboundFilter{t, f.r}, f.r, f.r.standIn}
 }
 
-// deliver gives the library the messages that it may receive, after the leases have seen them.
+// deliver filters a batch, runs it through the lease protocol, and passes it to dragonboat.
 func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.MessageHandler) {
 	var effects leaseEffects
 	batch.Requests = keepMessages(batch.Requests, func(m *raftpb.Message) bool {
@@ -56,7 +54,7 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 		keep := g.leases.receive(m, &effects)
 		if effects.needsRound {
 			effects.needsRound = false
-			g.join()
+			g.joinNextRound()
 		}
 		return keep
 	})
@@ -64,14 +62,15 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 		return
 	}
 	if messages(batch); len(effects.acks) > 0 {
-		// These are from several nodes, so the batch must not have the address of one.
+		// The released acknowledgements come from several nodes, so this batch has
+		// no source address.
 		messages(raftpb.MessageBatch{
 			DeploymentId: batch.DeploymentId, BinVer: batch.BinVer, Requests: effects.acks,
 		})
 	}
 }
 
-// deliverLocally gives the library a message as if it had come from another node.
+// deliverLocally passes dragonboat a message as if it had come from another node.
 func (r *Log) deliverLocally(m raftpb.Message) {
 	r.standIn.messages(raftpb.MessageBatch{
 		DeploymentId: max(r.opts.Cluster, 1), BinVer: raftio.TransportBinVersion,
@@ -79,8 +78,9 @@ func (r *Log) deliverLocally(m raftpb.Message) {
 	})
 }
 
-// shutsOut reports whether to drop everything that a replica sends to another one in a group.
-func (f inboundFilter) shutsOut(group, from, to uint64) bool {
+// isBlocked reports whether to drop all traffic between two replicas of a group.
+// The arguments are dragonboat's ids.
+func (f inboundFilter) isBlocked(group, from, to uint64) bool {
 	g := f.r.group(ident.ShardID(group - 1))
 	return g == nil || nodeOf(to) != f.r.opts.Node || f.r.opts.Lost(nodeOf(from)) || g.recovering()
 }
@@ -89,10 +89,12 @@ func (f inboundFilter) halted() bool {
 	return f.r.lostEntries.Load() || f.r.opts.Rejected() != nil
 }
 
-// drops reports whether to drop a message. A heartbeat commits only entries that its receiver has
-// acknowledged, and those are in the durable log first. The library panics if they are missing.
+// drops reports whether to drop a message. It also fails the node if its log has
+// lost entries. A heartbeat commits only entries that its receiver has
+// acknowledged, and those were durable first. So a commit index past the end of the
+// log proves a loss, on which dragonboat would panic.
 func (f inboundFilter) drops(m *raftpb.Message) bool {
-	if f.shutsOut(m.ShardID, m.From, m.To) {
+	if f.isBlocked(m.ShardID, m.From, m.To) {
 		return true
 	}
 	if m.Type != raftpb.Heartbeat || m.Commit == 0 {

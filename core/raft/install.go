@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 
-	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/statemachine"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -13,23 +12,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// keyInstalling is in the node's partition, with a shard: -> nothing: what is here of
-// the shard is not whole. The snapshot is installed again at the next start.
+// keyInstalling, followed by a shard, is a key in the node's partition. While it
+// exists, the shard's data is incomplete, and a restart installs the snapshot again.
 const keyInstalling = "installing"
 
-// installer puts a snapshot into the store, in steps between which the applier does
-// the work of other groups.
+// installer writes a received snapshot to the store. It submits one batch at a time
+// to the applier, so that other groups make progress in between.
 type installer struct {
 	g    *group
 	stop <-chan struct{}
 	b    *store.Batch
 	part store.Partition
-	had  []keyspace.Name // what the shard had before
-	has  map[keyspace.Name]bool
+	had  []keyspace.Name        // the shard's partitions before the snapshot
+	has  map[keyspace.Name]bool // the partitions in the snapshot
 }
 
-// install replaces all that the store has of the shard by a snapshot. Readers are
-// turned away meanwhile.
+// install replaces the shard's data with a snapshot. The shard is unreadable meanwhile.
 func (g *group) install(from io.Reader, stop <-chan struct{}) error {
 	g.held.Store(false)
 	g.r.opts.OnLost(g.shard)
@@ -43,16 +41,15 @@ func (g *group) install(from io.Reader, stop <-chan struct{}) error {
 	}
 	if err != nil && !errors.Is(err, statemachine.ErrSnapshotStopped) {
 		g.r.fail(err)
-		<-stop // else the library goes on with what is behind the snapshot, and panics
+		<-stop // or dragonboat would apply the entries after the snapshot, and panic
 		err = statemachine.ErrSnapshotStopped
 	}
 	return err
 }
 
-// begin marks the shard, durably, and empties it.
 func (in *installer) begin() error {
 	g := in.g
-	return g.r.hand(&portion{do: func() error {
+	return g.r.runOnApplier(&applyRequest{do: func() error {
 		var mark store.Batch
 		mark.Put(g.r.node, shardKey(keyInstalling, g.shard), nil)
 		mark.Delete(g.r.node, shardKey(keyRejoining, g.shard))
@@ -65,8 +62,8 @@ func (in *installer) begin() error {
 	}})
 }
 
-// clear removes all that the store has of the shard, and returns its partitions. The
-// applier runs it.
+// clear deletes the shard's data, and returns the names of its table partitions. It
+// must run on the applier.
 func (g *group) clear() ([]keyspace.Name, error) {
 	v := g.r.db.View()
 	defer v.Release()
@@ -112,16 +109,17 @@ func (in *installer) flush() error {
 	}
 	b := in.b
 	in.b = new(store.Batch)
-	return in.g.r.hand(&portion{do: func() error { return in.g.r.db.Commit(b, false) }})
+	return in.g.r.runOnApplier(&applyRequest{do: func() error { return in.g.r.db.Commit(b, false) }})
 }
 
-// finish takes the mark away, durably, and tells all that has kept something.
+// finish drops the partitions that the snapshot lacks, durably removes keyInstalling,
+// reloads the shard and makes it readable. It also schedules Options.OnInstalled.
 func (in *installer) finish() error {
 	if err := in.flush(); err != nil {
 		return err
 	}
 	g := in.g
-	err := g.r.hand(&portion{do: func() error {
+	err := g.r.runOnApplier(&applyRequest{do: func() error {
 		for _, name := range in.had {
 			if in.has[name] {
 				continue
@@ -141,7 +139,7 @@ func (in *installer) finish() error {
 		return err
 	}
 	g.leaderMu.Lock()
-	g.installs = true
+	g.installPending = true
 	g.leaderMu.Unlock()
 	g.held.Store(true)
 	g.r.totals.installed.Add(1)
@@ -149,7 +147,7 @@ func (in *installer) finish() error {
 	return nil
 }
 
-// reload reads what the store has of the shard anew. The applier runs it.
+// reload rebuilds the shard's in-memory state from the store. It must run on the applier.
 func (g *group) reload() error {
 	v := g.r.db.View()
 	defer v.Release()
@@ -163,47 +161,16 @@ func (g *group) reload() error {
 	return err
 }
 
-// isInstalling reports whether a snapshot was not installed to its end.
+// isInstalling reports whether the installation of a snapshot has begun but not finished.
 func (g *group) isInstalling(v *store.View) (bool, error) {
 	_, found, err := v.Get(g.r.node, shardKey(keyInstalling, g.shard))
 	return found, err
 }
 
-// cutLog takes a snapshot, so that the library removes what is before, once the log
-// has grown enough. The half of it stays for replicas that were away: they get
-// entries rather than all of the shard.
-func (g *group) cutLog() {
-	entries, size := g.count.Load(), g.size.Load()
-	if entries < g.r.opts.SnapshotEntries && size < g.r.opts.SnapshotBytes {
-		return
-	}
-	if g.keepsLog() || !g.cutting.CompareAndSwap(false, true) {
-		return
-	}
-	begun := g.r.begin(func() {
-		defer g.cutting.Store(false)
-		rs, err := g.r.host.RequestSnapshot(raftShard(g.shard), dragonboat.SnapshotOption{
-			OverrideCompactionOverhead: true, CompactionOverhead: entries / 2,
-		}, g.r.opts.Timeout)
-		if err != nil {
-			return // it is asked for again soon
-		}
-		select {
-		case <-rs.AppliedC():
-			g.count.Add(-entries)
-			g.size.Add(-size)
-		case <-g.r.closing:
-		}
-	})
-	if !begun {
-		g.cutting.Store(false)
-	}
-}
-
-// leave removes all that the store has of a shard whose replica is gone.
-func (r *Log) leave(s ident.ShardID) error {
+// dropShardData durably deletes the data of a shard whose replica has been removed.
+func (r *Log) dropShardData(s ident.ShardID) error {
 	g := r.group(s)
-	return r.hand(&portion{do: func() error {
+	return r.runOnApplier(&applyRequest{do: func() error {
 		names, err := g.clear()
 		if err != nil {
 			return err

@@ -11,30 +11,30 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// leadership is what a node knows of who leads a group.
 type leadership struct {
-	leaderMu sync.Mutex
-	leader   ident.NodeID // 0 for unknown
-	term     uint64
-	told     bool         // OnLeader was told; false makes the leader loop tell it
-	installs bool         // OnInstalled is to be told
-	turn     replica.News // of another leader
+	leaderMu       sync.Mutex
+	leader         ident.NodeID // 0 for unknown
+	term           uint64
+	leaderReported bool         // false while a call of Options.OnLeader is due
+	installPending bool         // a call of Options.OnInstalled is due
+	leaderChange   replica.News // notified when a leader is elected
 
-	silentChecks atomic.Int32 // since the last contact with the leader; see contact.go
+	silentChecks atomic.Int32 // checks since the last contact with the leader; see contact.go
 }
 
-// leaders tells hooks, in a goroutine of its own.
-type leaders struct{ wake chan struct{} }
+// hookNotifier wakes leaderLoop, which calls Options.OnLeader and Options.OnInstalled.
+type hookNotifier struct{ wake chan struct{} }
 
-func newLeaders() leaders { return leaders{wake: make(chan struct{}, 1)} }
+func newHookNotifier() hookNotifier { return hookNotifier{wake: make(chan struct{}, 1)} }
 
-// changed is closed when another node leads the group, or a node does again.
-func (g *group) changed() <-chan struct{} { return g.turn.Wait() }
+// leaderChanged returns a channel that is closed when the group next elects a
+// leader, even if that is the same node again.
+func (g *group) leaderChanged() <-chan struct{} { return g.leaderChange.Wait() }
 
 // Leader implements replica.Log.
 func (r *Log) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 	g := r.group(s)
-	if g == nil || g.replica.Load() == 0 { // what it was told while it had one is old
+	if g == nil || g.replica.Load() == 0 { // without a replica, the recorded leader is stale
 		return 0, 0
 	}
 	g.leaderMu.Lock()
@@ -45,11 +45,10 @@ func (r *Log) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 	return g.leader, g.term
 }
 
-// listener is a Log as the library tells it of leaders, from one goroutine that must
-// not be held up.
+// listener receives dragonboat's leader events for a Log. They all come from one
+// goroutine, so its methods must not block.
 type listener Log
 
-// LeaderUpdated implements raftio.IRaftEventListener.
 func (l *listener) LeaderUpdated(info raftio.LeaderInfo) {
 	r := (*Log)(l)
 	g := r.group(ident.ShardID(info.ShardID - 1))
@@ -57,11 +56,11 @@ func (l *listener) LeaderUpdated(info raftio.LeaderInfo) {
 		return
 	}
 	g.leaderMu.Lock()
-	g.leader, g.term, g.told = nodeOf(info.LeaderID), info.Term, false
+	g.leader, g.term, g.leaderReported = nodeOf(info.LeaderID), info.Term, false
 	g.silentChecks.Store(0)
 	g.leaderMu.Unlock()
 	if info.LeaderID != raftio.NoLeader {
-		g.turn.Tell()
+		g.leaderChange.Tell()
 	}
 	r.wakeLeaders()
 }
@@ -87,13 +86,13 @@ func (r *Log) leaderLoop() {
 		}
 		for _, g := range r.allGroups() {
 			g.leaderMu.Lock()
-			leader, term, installed, tell := g.leader, g.term, g.installs, !g.told
-			g.told, g.installs = true, false
+			leader, term, installed, leaderDue := g.leader, g.term, g.installPending, !g.leaderReported
+			g.leaderReported, g.installPending = true, false
 			g.leaderMu.Unlock()
 			if installed {
 				r.opts.OnInstalled(g.shard)
 			}
-			if tell {
+			if leaderDue {
 				r.opts.OnLeader(g.shard, leader, term)
 			}
 		}

@@ -8,28 +8,30 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// A read lease lets a replica pass a barrier without a message. The library has no leases, so they
-// are built on the messages that it sends and receives, which are only ever dropped, delayed or
-// weakened. Raft is safe under all three. See docs/adr/0076-read-leases.md.
+// A read lease lets a replica pass a barrier without a message. dragonboat has no
+// leases, so they are built on the messages that it sends and receives, which are
+// only ever dropped, delayed, or made to acknowledge less. Raft is safe under all
+// three. A tick is Options.RTT. See docs/adr/0076-read-leases.md.
 //
-//  1. While a group is being read, its leader stamps each heartbeat with its clock. A node that
-//     sends or receives a stamp promises to send no vote, and no request for one, for promiseTicks.
-//     A restarted replica assumes that it has just promised.
+//  1. While a group is being read, its leader stamps each heartbeat with its clock. A
+//     node that sends or receives a stamp promises to send no vote, and no request for
+//     one, for promiseTicks. A restarted replica assumes that it has just promised.
 //  2. Followers echo the stamp. Once a majority has echoed one, no other leader can be elected
 //     until promiseTicks after it, so the leader holds a lease until leaseTicks after it.
-//  3. A follower that is being read asks for a lease with a stamp of its own. The leader grants one
-//     that ends no later than its own. Until then, it hides from the library every acknowledgement
-//     of an entry that this follower lacks, so the follower's log has all committed entries.
-//  4. A holder passes a barrier once it has applied all that may be committed: on the leader, up to
-//     the highest commit index that it has sent; on a follower, its whole log.
-//  5. No lease spans a change of members. The leader's ends when it sends the change, and the
-//     change can't commit until those of the followers have ended.
+//  3. A follower that is being read asks for a lease with a stamp of its own. The
+//     leader grants one that ends no later than its own. Until then, it hides from
+//     dragonboat every acknowledgement of an entry that this follower lacks, so the
+//     follower's log has all committed entries.
+//  4. A holder passes a barrier once it has applied all that may be committed: on the
+//     leader, up to the highest commit index that it has sent; on a follower, its whole log.
+//  5. No lease spans a change of members. The leader's ends when it sends the
+//     change, and the change can't commit until those of the followers have ended.
 //
 // A transfer of the leadership gets no exception from the promises, because its messages may be
 // delayed without limit. The leader stops stamping, and begins when the promises have ended.
 //
-// Each duration is measured on one clock, so clocks need not agree. The tick between a lease's end
-// and the promise's end covers clocks whose rates differ by up to 5%.
+// Each duration is measured on one clock, so clocks need not agree. The tick between
+// a lease's end and the promise's end covers clocks whose rates differ by up to 5%.
 
 // Durations of leases, in units of Options.RTT.
 const (
@@ -37,13 +39,13 @@ const (
 	promiseTicks = 6 // below electionRTT, so that a promise does not delay an ordinary election
 	// demandTicks is how long a replica wants a lease after two barriers in quick succession.
 	demandTicks = 50
-	// pauseTicks is how long leases stay off for a transfer or a change of members.
+	// pauseTicks is how long leases stay off for a leader transfer or a membership change.
 	pauseTicks = 30
 	// barTicks is how long a follower gets no lease after it has lagged by more than a tick.
 	barTicks = 30
 )
 
-// instant is a reading of a monotonic clock. Zero is long ago.
+// instant is a reading of the monotonic leaseClock. Zero is earlier than any reading.
 type instant = time.Duration
 
 // leaseClock returns the monotonic time, and how far the wall clock has moved ahead of it.
@@ -60,43 +62,48 @@ func newLeaseClock() leaseClock {
 	}
 }
 
-// leases is a node's part in the leases of one group. It is safe for concurrent use.
+// leases is this node's state in the read lease protocol of one group, which the
+// top of this file describes. It is safe for concurrent use.
 type leases struct {
 	tick  time.Duration
 	clock leaseClock
-	// enabled reports whether the node may hold and grant leases. It keeps promises in any case.
+	// enabled reports whether the node may hold and grant leases. Even if not, it
+	// keeps its promises not to vote.
 	enabled func() bool
 
 	mu          sync.Mutex
 	replica     uint64
-	restarted   instant // end of the promise that is assumed after a restart
-	promised    instant // end of the latest promise
-	pausedUntil instant
-	lastRead    instant
-	wantedUntil instant
-	skew        time.Duration // at the last reading of the clock
-	awakeSince  instant       // stamps from before are void
-	visible     uint64        // index of the last command that readers see
+	restarted   instant       // end of the no-vote promise that is assumed after a restart
+	promised    instant       // end of the latest promise not to vote
+	pausedUntil instant       // no leases are requested or granted before this
+	lastRead    instant       // time of the last barrier
+	wantedUntil instant       // end of the demand for leases; see demandTicks
+	skew        time.Duration // wall clock's lead at the last reading of the clock
+	awakeSince  instant       // last resume from a suspend; earlier stamps are invalid
+	visible     uint64        // Raft index of the last command that readers see
 	termLeases
 }
 
-// termLeases is the state for the highest term in which the replica has sent a message.
+// termLeases is the lease state for the highest term in which the replica has sent
+// a message. A new term resets it.
 type termLeases struct {
 	term      uint64
 	heldUntil instant // end of this replica's lease
-	commit    uint64  // highest commit index in a message
-	// settled is an index that readers see. It can be above leases.visible, because the state
-	// machine gets neither changes of members nor a leader's first entry.
+	commit    uint64  // highest commit index sent or received in this term
+	// settled is an index that a ReadIndex round has shown to be applied. It can
+	// exceed leases.visible, because membership changes and a leader's first entry
+	// never reach the state machine.
 	settled uint64
 
-	echo       instant // a follower's latest stamp from the leader
-	grantIndex uint64  // what a follower must apply before it uses its lease
+	echo       instant // on a follower, the leader's stamp to send back; 0 for none
+	grantIndex uint64  // index that a follower must apply before it uses its lease
 
 	leader *leaderLeases // nil unless the replica has led in this term
 }
 
-// nowLocked reads the clock. The monotonic clock stops while a machine is suspended, but the wall
-// clock does not, so a jump of that one voids the lease. Promises and grants only get longer.
+// nowLocked reads the clock. The monotonic clock stops while a machine is suspended,
+// but the wall clock does not, so a jump of the wall clock ends this replica's
+// lease. Promises, and leases granted to others, merely last longer, which is safe.
 func (l *leases) nowLocked() instant {
 	now, skew := l.clock()
 	if skew-l.skew > l.tick/4 {
@@ -115,7 +122,8 @@ func (l *leases) inUseLocked(now instant) bool {
 	return now < l.wantedUntil && now >= l.pausedUntil && l.enabled()
 }
 
-// start prepares for a replica, which may have made a promise if it has run before.
+// start resets the state for a replica that is starting. If it ranBefore, it may
+// have promised not to vote, so start renews that promise.
 func (l *leases) start(replica uint64, ranBefore bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,8 +133,8 @@ func (l *leases) start(replica uint64, ranBefore bool) {
 	}
 }
 
-// readIndex notes a barrier. If the replica holds a lease, it returns the index that the barrier
-// must wait for. lastIndex returns the end of the replica's durable log.
+// readIndex records a barrier as demand for a lease. If the replica holds one, it returns the
+// index that the barrier must wait for. lastIndex returns the end of the replica's durable log.
 func (l *leases) readIndex(lastIndex func() uint64) (index uint64, held bool) {
 	l.mu.Lock()
 	now := l.nowLocked()
@@ -143,14 +151,14 @@ func (l *leases) readIndex(lastIndex func() uint64) (index uint64, held bool) {
 	return index, held
 }
 
-// shows reports whether readers see the log up to an index.
-func (l *leases) shows(index uint64) bool {
+// isVisible reports whether readers see the log up to index.
+func (l *leases) isVisible(index uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return max(l.visible, l.settled) >= index
 }
 
-// applied records that readers see the command at an index.
+// applied records that the command at a Raft index is now visible to readers.
 func (l *leases) applied(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,8 +177,9 @@ func (l *leases) beginRound() roundStart {
 	return roundStart{l.replica, l.term, l.commit, l.leader != nil && !l.leader.knowsVoters()}
 }
 
-// endRound records that the replica has applied what was committed before the round, and, on a
-// leader, the first entry of its term. voters were read after the round, if start asked for them.
+// endRound records a successful ReadIndex round: the replica has applied all that
+// was committed before the round, and, on a leader, the first entry of its term. If
+// start.needsVoters is set, voters are the voting replicas, read after the round.
 func (l *leases) endRound(start roundStart, voters []uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,7 +192,8 @@ func (l *leases) endRound(start roundStart, voters []uint64) {
 	}
 }
 
-// pause prepares for a transfer or a change of members, and returns how long that should wait.
+// pause suspends a leader's leases for a leader transfer or a membership change. It
+// returns how long the caller should wait for the promises not to vote to expire.
 func (l *leases) pause() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -215,7 +225,8 @@ func (l *leases) retire() time.Duration {
 	return 0
 }
 
-// send sees a message that the library sends, and may change it. It reports whether to send it.
+// send runs the lease protocol on an outgoing message, which it may modify. It returns
+// false if the message must be dropped, because it would break a promise not to vote.
 func (l *leases) send(m *raftpb.Message) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,14 +260,14 @@ func (l *leases) answerHeartbeatLocked(m *raftpb.Message) {
 	}
 }
 
-// leaseEffects are the work that received messages leave for the caller.
+// leaseEffects collects the follow-up work that leases.receive leaves to its caller.
 type leaseEffects struct {
-	acks       []raftpb.Message // were held back, and now go to the library
+	acks       []raftpb.Message // acknowledgements that were held back; pass them to dragonboat
 	needsRound bool             // a ReadIndex round has to run before the leader can use leases
 }
 
-// receive sees a message before the library does, and may change it. It reports whether the library
-// should get it.
+// receive runs the lease protocol on an incoming message, which it may modify. It
+// reports whether to pass the message on to dragonboat.
 func (l *leases) receive(m *raftpb.Message, effects *leaseEffects) bool {
 	note := detachLeaseNote(m, l.tick)
 	l.mu.Lock()
@@ -271,7 +282,7 @@ func (l *leases) receive(m *raftpb.Message, effects *leaseEffects) bool {
 		if m.Term == l.term && l.leader != nil {
 			l.receiveAsLeaderLocked(m, note, effects)
 		}
-	case raftpb.LeaderTransfer: // its sender repeats it
+	case raftpb.LeaderTransfer: // safe to drop, because the sender repeats the request
 		return l.leader == nil || l.pauseLocked(l.nowLocked()) == 0
 	}
 	return true
@@ -279,7 +290,7 @@ func (l *leases) receive(m *raftpb.Message, effects *leaseEffects) bool {
 
 func (l *leases) receiveAsFollowerLocked(m *raftpb.Message, note leaseNote) {
 	if m.Term > l.term {
-		l.heldUntil = 0 // it has ended, unless the clocks have failed
+		l.heldUntil = 0 // the lease has expired already, unless the clocks are faulty
 	}
 	if m.Term != l.term {
 		return

@@ -7,30 +7,31 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// leaderLeases is a leader's part in leases during one term; see lease.go.
+// leaderLeases is the lease state that only a leader has, for one term; see lease.go.
 type leaderLeases struct {
 	followers map[uint64]*followerLease // by replica, with or without a vote
 	// voters are the voting replicas when the log had been applied up to at least votersAt.
 	voters   []uint64
 	votersAt uint64
-	changeAt uint64 // index of the last change of members that was sent
-	released uint64 // highest acknowledgement that the library has got
+	changeAt uint64 // index of the last membership change that was sent
+	released uint64 // highest acknowledged index passed on to dragonboat
 }
 
-// followerLease is what a leader knows of one follower.
 type followerLease struct {
-	beatAt   instant // when it was last sent a heartbeat
-	stamp    instant // the latest that it has echoed
-	acked    uint64  // highest index that it has acknowledged
-	released uint64  // and that the library has heard of
+	beatAt   instant // when the follower was last sent a heartbeat
+	stamp    instant // latest of the leader's stamps that the follower has echoed
+	acked    uint64  // highest index that the follower has acknowledged
+	released uint64  // the part of acked that has been passed on to dragonboat
 
-	ask     instant // its request for a lease, by its own clock; 0 for none
-	askedAt instant
-	// Until leaseEnd, nothing above acked and grantIndex may commit.
+	ask     instant // pending request for a lease, by the follower's clock; 0 for none
+	askedAt instant // when that request arrived, by the leader's clock
+	// The follower may hold a lease until leaseEnd. Until then, no entry above
+	// max(acked, grantIndex) may commit.
 	leaseEnd   instant
 	grantIndex uint64
 
-	// Another follower has acknowledged the index owed, and this one has lacked it since owedSince.
+	// Another follower has acknowledged the index owed, and this one has lacked it
+	// since owedSince. If that lasts over a tick, it gets no lease until barredUntil.
 	owed        uint64
 	owedSince   instant
 	barredUntil instant
@@ -85,7 +86,7 @@ func (l *leases) stampLocked(m *raftpb.Message) {
 		if now < l.heldUntil && now >= f.barredUntil && l.isRecentLocked(f.askedAt, now) {
 			// The follower asked before askedAt, so its lease ends before the leader's.
 			f.leaseEnd = max(f.leaseEnd, l.heldUntil+l.tick/2)
-			f.grantIndex = max(l.leader.released, l.visible) // it may have been the only voter
+			f.grantIndex = max(l.leader.released, l.visible) // visible is higher if the leader was the only voter
 			note.ask, note.grant, note.index = f.ask, l.heldUntil-f.askedAt, f.grantIndex
 		}
 		f.ask = 0 // a silent follower must get no further lease
@@ -107,15 +108,15 @@ func (l *leases) receiveAsLeaderLocked(m *raftpb.Message, note leaseNote, effect
 	if l.isRecentLocked(note.stamp, now) {
 		f.stamp = max(f.stamp, note.stamp)
 		l.renewLocked()
-		// Before a change of members commits, a round learns nothing, and its heartbeats would only
-		// cause the next one.
+		// A ReadIndex round refreshes the list of voters. Before the membership change
+		// commits, the round would be useless, and its heartbeats would only trigger another.
 		if !ll.knowsVoters() && l.commit >= ll.changeAt {
 			effects.needsRound = true
 		}
 	}
 	limit := l.commitLimitLocked(now)
 	if isAck {
-		m.LogIndex = min(m.LogIndex, limit) // who has an entry also has those before it
+		m.LogIndex = min(m.LogIndex, limit) // safe: the follower also has all earlier entries
 		ll.release(f, m.LogIndex)
 	}
 	for id, other := range ll.followers {
@@ -133,8 +134,8 @@ func (ll *leaderLeases) release(f *followerLease, index uint64) {
 	f.released, ll.released = max(f.released, index), max(ll.released, index)
 }
 
-// renewLocked extends the leader's lease to the latest stamp that a majority has seen. A single
-// voter has none, because it commits without a message that could be held back.
+// renewLocked extends the leader's lease from the latest stamp that a majority has echoed. A
+// sole voter gets no lease, because it commits without any message that could be held back.
 func (l *leases) renewLocked() {
 	ll := l.leader
 	if !ll.knowsVoters() || len(ll.voters) < 2 || !slices.Contains(ll.voters, l.replica) {
@@ -146,14 +147,15 @@ func (l *leases) renewLocked() {
 			stamps = append(stamps, f.stamp)
 		}
 	}
-	if needed := len(ll.voters) / 2; len(stamps) >= needed { // beside the leader
+	if needed := len(ll.voters) / 2; len(stamps) >= needed { // a majority, together with the leader
 		slices.Sort(stamps)
 		l.heldUntil = stamps[len(stamps)-needed] + leaseTicks*l.tick
 	}
 }
 
-// commitLimitLocked returns the highest index that the followers' leases allow to commit. It also
-// bars those that lag, so that a slow follower holds up writes only until its lease ends.
+// commitLimitLocked returns the highest index that the followers' leases allow to
+// commit. It also denies new leases to followers that lag, so that a slow one holds
+// up writes only until its current lease ends.
 func (l *leases) commitLimitLocked(now instant) uint64 {
 	ll := l.leader
 	limit, highest := uint64(math.MaxUint64), uint64(0)

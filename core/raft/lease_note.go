@@ -7,19 +7,21 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// leaseNote travels with a heartbeat or its response. Its bytes are in docs/format/raft.md.
+// leaseNote is the lease data attached to a heartbeat or its response; see
+// lease.go. Its encoding is in docs/format/raft.md.
 type leaseNote struct {
-	tick  time.Duration // of the sender
+	tick  time.Duration // the sender's Options.RTT
 	stamp instant       // by the leader's clock; 0 for none
 	ask   instant       // a request for a lease, by the follower's clock; 0 for none
-	// In a heartbeat with an ask: the lease's duration from then, and the index to apply first.
+	// In a heartbeat that grants a lease, grant is its duration, counted from ask,
+	// and index is the entry that the follower must apply before using it.
 	grant time.Duration
 	index uint64
 }
 
 const leaseNoteFormat = 1
 
-// attach adds the note as an entry, which these messages otherwise don't have.
+// attach adds the note to m as an entry. Heartbeats and their responses have no others.
 func (n leaseNote) attach(m *raftpb.Message) {
 	b := append(make([]byte, 0, 40), leaseNoteFormat)
 	for _, v := range [...]uint64{

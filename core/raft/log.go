@@ -1,4 +1,5 @@
-// Package raft is the replicated log of a cluster, with a Raft group for each shard.
+// Package raft is the replicated log of a cluster, with a Raft group for each
+// shard. It is built on the Raft library dragonboat. Start reading at Log.
 package raft
 
 import (
@@ -27,8 +28,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Options configure a Log. They are where those find them who are handed a log and know no
-// library.
+// These types are declared in package replica, so that code which configures a Log
+// need not import dragonboat.
 type (
 	Options = replica.GroupOptions
 	Members = replica.Members
@@ -36,14 +37,14 @@ type (
 )
 
 func withDefaults(o Options) Options {
-	orInt(&o.EntryCommands, 1024)
-	orInt(&o.EntryBytes, 1<<20)
-	orInt(&o.Queue, 1024)
-	orInt(&o.SnapshotEntries, 1<<16)
-	orInt(&o.SnapshotBytes, 64<<20)
-	orInt(&o.RTT, 100*time.Millisecond)
-	orInt(&o.Timeout, 5*time.Second)
-	orInt(&o.Again, firstAttempt)
+	setDefault(&o.EntryCommands, 1024)
+	setDefault(&o.EntryBytes, 1<<20)
+	setDefault(&o.Queue, 1024)
+	setDefault(&o.SnapshotEntries, 1<<16)
+	setDefault(&o.SnapshotBytes, 64<<20)
+	setDefault(&o.RTT, 100*time.Millisecond)
+	setDefault(&o.Timeout, 5*time.Second)
+	setDefault(&o.Again, firstAttemptWait)
 	if o.Publish == nil {
 		o.Publish = func(ident.ShardID, clock.Seq, []live.Change) {}
 	}
@@ -80,64 +81,67 @@ func withDefaults(o Options) Options {
 	return o
 }
 
-func orInt[T ~int | ~int64 | ~uint64](v *T, def T) {
+func setDefault[T ~int | ~int64 | ~uint64](v *T, def T) {
 	if *v == 0 {
 		*v = def
 	}
 }
 
-// Log is the log of a node of a cluster. Each shard is a Raft group, of which this
-// node has a replica or not. A proposer of each group packs the commands that wait
-// into entries; the state machines of all groups hand what is committed to one
-// goroutine, the applier, which puts it into the store batch after batch, without
-// syncs: the Raft log is synced before. The index of the log up to which a batch has
-// applied is in the batch.
+// Log is the replica.Log of a cluster node. Each shard is a Raft group, of which
+// this node may have a replica. A command takes these steps:
 //
-// An entry that got no answer is proposed again until its time is over; a window of
-// its proposer's numbers in each shard sees to it that it is applied once.
+//  1. The group's proposer packs the waiting commands into an entry, with a ticket:
+//     the node, its run and a sequence number (proposer.go).
+//  2. The entry is proposed, and proposed again after a timeout or a change of
+//     leader, until this node has applied it or Options.Timeout has passed.
+//  3. On each replica, one goroutine, the applier, writes the committed entries of
+//     all groups to the store in batches (applier.go). A shard remembers recent
+//     tickets and skips duplicates, so an entry is applied at most once.
 //
-// It is safe for concurrent use. Its goroutines, and those of the library, end in
-// Close.
+// The applier does not sync: the Raft log is already durable, and each batch
+// includes its Raft index, from which a restart replays the log.
+//
+// Log is safe for concurrent use. Close ends its goroutines and those of dragonboat.
 type Log struct {
-	opts    Options
-	life    context.Context // of its background work, which timeouts and Close end
-	db      *store.DB
-	machine *apply.Machine
-	clock   *clock.Clock
-	run     uint64 // see ticket
-	node    store.Partition
-	host    *dragonboat.NodeHost
-	groups  atomic.Pointer[[]*group] // by shard
-	several *replica.Coordinator
+	opts        Options
+	life        context.Context // for background work; never cancelled
+	db          *store.DB
+	machine     *apply.Machine
+	clock       *clock.Clock
+	run         uint64 // identifies this start of the node in tickets; see nextRun
+	node        store.Partition
+	host        *dragonboat.NodeHost
+	groups      atomic.Pointer[[]*group] // by shard
+	coordinator *replica.Coordinator
 
-	audience *replica.Audience // told by the applier
+	audience *replica.Audience // notified by the applier
 	applier
-	leaders
+	hookNotifier
 	marks  marks
 	totals totals
 
-	refusing chan struct{} // closed when no more is taken
-	closing  chan struct{} // closed when nobody is about to give more
-	once     sync.Once
-	wg       sync.WaitGroup // proposers, entries on the way, barriers, applier, leaders
-	using    sync.RWMutex   // held for reading while something is begun
-	closed   bool           // guarded by using
-	moving   sync.RWMutex   // held for reading while a replica is started or stopped
-	still    bool           // none is any more; guarded by moving
-	growing  sync.Mutex     // held while a group is added
-	grown    bool           // none is any more; guarded by growing
-	closeErr error
-	failed   atomic.Pointer[fault.Error]
+	refusing       chan struct{} // closed first by Close, to fail proposals that wait for the queue
+	closing        chan struct{} // closed once no more proposals can be queued
+	once           sync.Once
+	wg             sync.WaitGroup // all goroutines except the applier's
+	closeMu        sync.RWMutex   // read-locked to queue a proposal or start a goroutine
+	closed         bool           // guarded by closeMu
+	replicasMu     sync.RWMutex   // read-locked while a replica is started or stopped
+	replicasClosed bool           // forbids starts and stops; guarded by replicasMu
+	groupsMu       sync.Mutex     // held while a group is added
+	groupsClosed   bool           // forbids new groups; guarded by groupsMu
+	closeErr       error
+	failed         atomic.Pointer[fault.Error]
 
-	lostEntries atomic.Bool // see inboundFilter
+	lostEntries atomic.Bool // acknowledged entries are missing; see inboundFilter.drops
 	standIn     standIn
 }
 
 var _ replica.Log = (*Log)(nil)
 
-// Open starts the log of a node with all replicas that it has. The Machine must
-// be of the same store and is used by the log alone from now on. It waits for a leader
-// only where the node begins a cluster with data that it has.
+// Open starts the node's log and all of its replicas. m must belong to db, and from
+// now on only the Log may apply commands to it. Open does not wait for leaders,
+// unless the node founds a cluster with existing data.
 func Open(
 	ctx context.Context, db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options,
 ) (*Log, error) {
@@ -154,11 +158,11 @@ func Open(
 	}
 	r := &Log{
 		opts: opts, db: db, machine: m, clock: ck, audience: replica.NewAudience(db, opts.Publish),
-		applier: newApplier(), leaders: newLeaders(), refusing: make(chan struct{}),
+		applier: newApplier(), hookNotifier: newHookNotifier(), refusing: make(chan struct{}),
 		closing: make(chan struct{}), life: context.WithoutCancel(ctx),
 	}
 	r.groups.Store(new([]*group))
-	r.several = replica.NewCoordinator(db, m, ck, r)
+	r.coordinator = replica.NewCoordinator(db, m, ck, r)
 	replica.TellAhead(ck, opts.Logger)
 	var err error
 	if r.node, err = db.CreatePartition(keyspace.Node); err != nil {
@@ -178,15 +182,16 @@ func Open(
 	r.wg.Go(r.leaderLoop)
 	r.startCompacting()
 	if err := r.startGroups(ctx); err != nil {
-		_ = r.Close() // the first error is the one to tell
+		_ = r.Close() // report the first error
 		return nil, err
 	}
 	return r, nil
 }
 
-const keyRun = "run" // in the node's partition: -> number of the last start, 8 bytes
+// keyRun is the key, in the node's partition, of the last start's run number (8 bytes).
+const keyRun = "run"
 
-// nextRun makes the number of this start durable.
+// nextRun sets r.run to a number above that of every earlier start, and stores it durably.
 func (r *Log) nextRun() error {
 	v := r.db.View()
 	val, found, err := v.Get(r.node, []byte(keyRun))
@@ -200,14 +205,13 @@ func (r *Log) nextRun() error {
 	if found {
 		r.run = binary.BigEndian.Uint64(val)
 	}
-	// Beside counting, so that a node without its data is not taken for an earlier run.
+	// Use the clock too, so that the number still grows if the node has lost its data.
 	r.run = max(r.run+1, uint64(r.clock.Now()))
 	var b store.Batch
 	b.Put(r.node, []byte(keyRun), binary.BigEndian.AppendUint64(nil, r.run))
 	return r.db.Commit(&b, true)
 }
 
-// openHost starts the library without any group.
 func (r *Log) openHost() error {
 	useLogger(r.opts.Logger)
 	renewFiles()
@@ -233,10 +237,10 @@ func (r *Log) openHost() error {
 	return nil
 }
 
-// hostConfig is what the library is told of a node. The log has one file system log for
-// all groups, so that they share syncs, and as many steps run at a time as there are
-// processors on a small machine. Its files are small: entries go soon, with whole files,
-// and in large ones they are rewritten until then.
+// hostConfig returns dragonboat's configuration for a node. All groups share one
+// write-ahead log, and so its syncs. The worker counts suit a small machine. The
+// files are small because entries are short-lived: a small file is soon deleted as
+// a whole, while a large one would be rewritten by compactions first.
 func hostConfig(ctx context.Context, o Options) config.NodeHostConfig {
 	logDB := config.GetTinyMemLogDBConfig()
 	logDB.Shards = 1
@@ -251,7 +255,8 @@ func hostConfig(ctx context.Context, o Options) config.NodeHostConfig {
 	return config.NodeHostConfig{
 		DeploymentID: o.Cluster, NodeHostDir: o.Dir, RTTMillisecond: uint64(o.RTT.Milliseconds()),
 		RaftAddress: o.Advertise, ListenAddress: o.Listen,
-		// Files that nobody reads: without them it warns of a lack of TLS.
+		// Our transport handles TLS, so these files are never read. Without them,
+		// dragonboat warns that TLS is off.
 		MutualTLS: o.TLS.Server != nil, CAFile: "-", CertFile: "-", KeyFile: "-",
 		MaxSendQueueSize: maxQueue, MaxReceiveQueueSize: maxQueue,
 		Expert: config.ExpertConfig{
@@ -263,19 +268,19 @@ func hostConfig(ctx context.Context, o Options) config.NodeHostConfig {
 	}
 }
 
-// writeBufferBytes is the size of a memtable in the library's storage engine.
+// writeBufferBytes is the size of a memtable in dragonboat's storage engine.
 const writeBufferBytes = 16 << 20
 
-// maxQueue bounds, in bytes, the messages to and from a node; what is more is
-// dropped and sent again later.
+// maxQueue bounds, in bytes, the queued messages to and from a node. Further
+// messages are dropped, and Raft resends them later.
 const maxQueue = 64 << 20
 
 // Node implements replica.Log.
 func (r *Log) Node() ident.NodeID { return r.opts.Node }
 
-// Coordinator returns what commits commands of several shards, whose Recover somebody
-// has to run.
-func (r *Log) Coordinator() *replica.Coordinator { return r.several }
+// Coordinator returns the coordinator of cross-shard transactions. The Log does not
+// run its recovery: the caller must call its Run or Recover method.
+func (r *Log) Coordinator() *replica.Coordinator { return r.coordinator }
 
 // Await implements replica.Log.
 func (r *Log) Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error {
@@ -285,11 +290,11 @@ func (r *Log) Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error {
 // Changes implements replica.Log.
 func (r *Log) Changes(s ident.ShardID) uint64 { return r.audience.Changes(s) }
 
-// begin runs f in a goroutine that Close waits for. It reports false, and does not,
-// once the log is closed.
-func (r *Log) begin(f func()) bool {
-	r.using.RLock()
-	defer r.using.RUnlock()
+// goUnlessClosed runs f in a goroutine that Close waits for. If the Log is closing,
+// it returns false without running f.
+func (r *Log) goUnlessClosed(f func()) bool {
+	r.closeMu.RLock()
+	defer r.closeMu.RUnlock()
 	if r.closed {
 		return false
 	}
@@ -297,27 +302,27 @@ func (r *Log) begin(f func()) bool {
 	return true
 }
 
-// Close implements replica.Log: what waits is proposed and applied within Options.Timeout,
-// or answered with NO_QUORUM. After the node has failed it returns why.
+// Close implements replica.Log. Queued commands are still proposed, and either
+// apply or fail with NO_QUORUM. If the node has failed, Close returns the cause.
 func (r *Log) Close() error {
 	r.once.Do(func() {
-		close(r.refusing) // lets go of those who wait to enqueue
-		r.using.Lock()
+		close(r.refusing) // unblocks enqueue, which holds closeMu
+		r.closeMu.Lock()
 		r.closed = true
-		r.using.Unlock()
-		r.growing.Lock()
-		r.grown = true
-		r.growing.Unlock()
+		r.closeMu.Unlock()
+		r.groupsMu.Lock()
+		r.groupsClosed = true
+		r.groupsMu.Unlock()
 		close(r.closing)
 		r.wg.Wait()
-		r.moving.Lock()
-		r.still = true
-		r.moving.Unlock()
+		r.replicasMu.Lock()
+		r.replicasClosed = true
+		r.replicasMu.Unlock()
 		if r.failed.Load() == nil {
 			r.handOver()
 		}
 		r.host.Close()
-		close(r.portions)
+		close(r.applyRequests)
 		r.applier.wg.Wait()
 		r.marks.close()
 		if f := r.failed.Load(); f != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/lni/dragonboat/v4/logger"
 )
 
-// The library has one logger for the process. It says a lot that is of no use to who
-// runs a server, so what it calls information is debugging here.
+// dragonboat has one logger for the whole process. Most of its output is of no use
+// to an operator, so we log its messages one level lower: info as debug, and so on.
 var (
 	libraryLogger atomic.Pointer[libraryLog]
 	setFactory    sync.Once
@@ -21,10 +21,10 @@ const repeatInterval = 5 * time.Minute
 
 type libraryLog struct {
 	*slog.Logger
-	logged sync.Map // of time.Time, by format; formats are constants, so they are few
+	logged sync.Map // format string -> time.Time of its last use; formats are few
 }
 
-// useLogger sends what the library says to a logger, the last one that was given.
+// useLogger directs dragonboat's output to l. The last call in the process wins.
 func useLogger(l *slog.Logger) {
 	libraryLogger.Store(&libraryLog{Logger: l})
 	setFactory.Do(func() {
@@ -32,21 +32,18 @@ func useLogger(l *slog.Logger) {
 	})
 }
 
-// raftLogger is the logger of one of the library's packages.
 type raftLogger string
 
-// SetLevel implements logger.ILogger: the level is the logger's.
+// SetLevel does nothing, because the slog.Logger filters by level.
 func (raftLogger) SetLevel(logger.LogLevel) {}
 
-// Debugf implements logger.ILogger: there is too much of it.
+// Debugf discards dragonboat's debug messages, which are too many.
 func (raftLogger) Debugf(string, ...any) {}
 
-// Infof implements logger.ILogger.
 func (r raftLogger) Infof(format string, args ...any) {
-	libraryLogger.Load().Debug(library, r.about(), text, said{format, args})
+	libraryLogger.Load().Debug(library, r.about(), text, lazyMessage{format, args})
 }
 
-// Warningf implements logger.ILogger.
 func (r raftLogger) Warningf(format string, args ...any) {
 	if r == "raft" { // each step of each election, and each retry that finds no leader
 		r.Infof(format, args...)
@@ -55,13 +52,12 @@ func (r raftLogger) Warningf(format string, args ...any) {
 	r.limited(libraryLogger.Load().Info, format, args)
 }
 
-// Errorf implements logger.ILogger.
 func (r raftLogger) Errorf(format string, args ...any) {
 	r.limited(libraryLogger.Load().Warn, format, args)
 }
 
-// limited logs one message of a kind in each repeatInterval, and the others at the debug level. In
-// an outage, the library repeats itself for every shard and attempt.
+// limited calls log at most once per format and repeatInterval, and logs the repetitions
+// at the debug level. In an outage, dragonboat repeats itself for every shard and attempt.
 func (r raftLogger) limited(log func(string, ...any), format string, args []any) {
 	logged, now := &libraryLogger.Load().logged, time.Now()
 	last, repeated := logged.LoadOrStore(format, now)
@@ -70,12 +66,12 @@ func (r raftLogger) limited(log func(string, ...any), format string, args []any)
 		r.Infof(format, args...)
 		return
 	}
-	log(library, r.about(), text, said{format, args})
+	log(library, r.about(), text, lazyMessage{format, args})
 }
 
-// Panicf implements logger.ILogger: what the library can't go on with ends the process.
+// Panicf logs the message and panics, as dragonboat expects after a fatal error.
 func (r raftLogger) Panicf(format string, args ...any) {
-	libraryLogger.Load().Error(library, r.about(), text, said{format, args})
+	libraryLogger.Load().Error(library, r.about(), text, lazyMessage{format, args})
 	panic(fmt.Sprintf(format, args...))
 }
 
@@ -86,11 +82,10 @@ const (
 
 func (r raftLogger) about() slog.Attr { return slog.String("package", string(r)) }
 
-// said is a message that is put together when it is logged.
-type said struct {
+// lazyMessage is a message that is formatted only if it is logged.
+type lazyMessage struct {
 	format string
 	args   []any
 }
 
-// LogValue implements slog.LogValuer.
-func (s said) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf(s.format, s.args...)) }
+func (s lazyMessage) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf(s.format, s.args...)) }

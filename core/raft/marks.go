@@ -12,78 +12,78 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Bounds of the views that are kept at marks: each holds on to what is deleted since.
+// Limits on the views saved at marks, each of which keeps deleted data on disk.
 const (
-	markLife = time.Minute
-	mostMark = 16 // the oldest goes
+	markLifetime = time.Minute
+	maxMarkViews = 16 // beyond this, the oldest view is released
 )
 
-// markOf names a mark in the log of a shard.
-type markOf struct {
+type markKey struct {
 	shard ident.ShardID
 	id    uint64
 }
 
 func newMark() uint64 { return rand.Uint64() }
 
-// marks are the views that the applier has taken at marks, until somebody takes them.
+// marks holds the views that the applier has saved at marks, until Log.Digest takes
+// them or they expire.
 type marks struct {
-	news replica.News // of another one
+	added replica.News // notified when a view is added
 
 	mu     sync.Mutex
-	kept   []kept // oldest first
+	views  []markView // oldest first
 	closed bool
 }
 
-type kept struct {
-	markOf
+type markView struct {
+	markKey
 	view *store.View
 	end  *time.Timer
 }
 
-// keep owns the view from now on.
-func (m *marks) keep(of markOf, v *store.View) {
+// add saves the view of a mark, and takes ownership of it.
+func (m *marks) add(key markKey, v *store.View) {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
 		v.Release()
 		return
 	}
-	m.kept = append(m.kept, kept{of, v, time.AfterFunc(markLife, func() { m.drop(of) })})
-	oldest := m.kept[0].markOf
-	full := len(m.kept) > mostMark
+	m.views = append(m.views, markView{key, v, time.AfterFunc(markLifetime, func() { m.drop(key) })})
+	oldest := m.views[0].markKey
+	full := len(m.views) > maxMarkViews
 	m.mu.Unlock()
 	if full {
 		m.drop(oldest)
 	}
-	m.news.Tell()
+	m.added.Tell()
 }
 
-func (m *marks) drop(of markOf) {
-	if v := m.remove(of); v != nil {
+func (m *marks) drop(key markKey) {
+	if v := m.remove(key); v != nil {
 		v.Release()
 	}
 }
 
-// remove returns the view of a mark, nil when there is none.
-func (m *marks) remove(of markOf) *store.View {
+func (m *marks) remove(key markKey) *store.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i, k := range m.kept {
-		if k.markOf == of {
+	for i, k := range m.views {
+		if k.markKey == key {
 			k.end.Stop()
-			m.kept = append(m.kept[:i], m.kept[i+1:]...)
+			m.views = append(m.views[:i], m.views[i+1:]...)
 			return k.view
 		}
 	}
 	return nil
 }
 
-// take waits for the view of a mark, which is the caller's then.
-func (m *marks) take(ctx context.Context, of markOf) (*store.View, error) {
+// take waits until the mark has been applied, and returns its view, which the
+// caller must release.
+func (m *marks) take(ctx context.Context, key markKey) (*store.View, error) {
 	for {
-		next := m.news.Wait()
-		if v := m.remove(of); v != nil {
+		next := m.added.Wait()
+		if v := m.remove(key); v != nil {
 			return v, nil
 		}
 		select {
@@ -91,16 +91,16 @@ func (m *marks) take(ctx context.Context, of markOf) (*store.View, error) {
 		case <-ctx.Done():
 			return nil, fault.New(fault.StatementTimeout, "the replica of shard %d did not reach "+
 				"the log position to compare in time, because it is lagging or caught up from a "+
-				"snapshot; try again", of.shard)
+				"snapshot; try again", key.shard)
 		}
 	}
 }
 
-// close lets go of all views.
+// close releases all views, including those that are added later.
 func (m *marks) close() {
 	m.mu.Lock()
-	all := m.kept
-	m.kept, m.closed = nil, true
+	all := m.views
+	m.views, m.closed = nil, true
 	m.mu.Unlock()
 	for _, k := range all {
 		k.end.Stop()

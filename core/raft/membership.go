@@ -17,9 +17,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Members returns the members of a group, as the group has them now.
+// Members returns the current members of a shard's group, as confirmed by a majority.
 func (r *Log) Members(ctx context.Context, s ident.ShardID) (m replica.Membership, err error) {
-	err = r.change(ctx, s, func(ctx context.Context) error {
+	err = r.retryGroupRequest(ctx, s, func(ctx context.Context) error {
 		m, err = r.members(ctx, s)
 		return err
 	})
@@ -29,13 +29,13 @@ func (r *Log) Members(ctx context.Context, s ident.ShardID) (m replica.Membershi
 	return m, err
 }
 
-// resumeNonVoting makes a group's only voter send again to the replicas that get no heartbeats.
+// resumeNonVoting makes a group's only voter resume replication to non-voting replicas.
 //
-// A read that is waiting for the second voter when that is removed stays pending in the library
-// until the group has two voters again. Meanwhile replicas without a vote get no heartbeats, and
-// after one lost message the leader sends them nothing until they respond to one. So a new replica
-// could never catch up. The leader's agent polls Members, which responds in their place. The
-// response confirms no read and acknowledges no entry.
+// A read that is waiting for the second voter when that is removed stays pending in dragonboat
+// until the group has two voters again. Meanwhile non-voting replicas get no heartbeats, and
+// after one lost message the leader sends them nothing until they respond to one. So a new
+// replica could never catch up. This function fakes their response, which confirms no read and
+// acknowledges no entry. It runs regularly because the leader's agent polls Members.
 func (r *Log) resumeNonVoting(s ident.ShardID, m replica.Membership) {
 	g := r.group(s)
 	leader, term := r.Leader(s)
@@ -52,7 +52,6 @@ func (r *Log) resumeNonVoting(s ident.ShardID, m replica.Membership) {
 	}
 }
 
-// members is one attempt of Members.
 func (r *Log) members(ctx context.Context, s ident.ShardID) (m replica.Membership, err error) {
 	got, err := r.host.SyncGetShardMembership(ctx, raftShard(s))
 	if err != nil {
@@ -74,17 +73,17 @@ func (r *Log) members(ctx context.Context, s ident.ShardID) (m replica.Membershi
 	return m, nil
 }
 
-// AddReplica makes a node a voting member of a group and returns its replica, which
-// the node starts with StartGroup. It changes nothing for a node that is a voting
-// member. A node that has no vote yet gets one.
+// AddReplica makes node n a voting member of a group, and returns the id of its
+// replica, which that node must start with StartGroup. A non-voting member is
+// promoted, and a voting member is left unchanged.
 func (r *Log) AddReplica(ctx context.Context, s ident.ShardID, n ident.NodeID, addr string) (
 	replica.ReplicaID, error,
 ) {
 	return r.add(ctx, s, n, addr, true)
 }
 
-// AddNonVoting makes a node a member that follows the group and has no vote yet, so
-// that it can catch up before the group depends on it.
+// AddNonVoting is like AddReplica, but the new member has no vote, so that it can
+// catch up before the group depends on it.
 func (r *Log) AddNonVoting(ctx context.Context, s ident.ShardID, n ident.NodeID, addr string) (
 	replica.ReplicaID, error,
 ) {
@@ -94,7 +93,7 @@ func (r *Log) AddNonVoting(ctx context.Context, s ident.ShardID, n ident.NodeID,
 func (r *Log) add(
 	ctx context.Context, s ident.ShardID, n ident.NodeID, addr string, votes bool,
 ) (id replica.ReplicaID, err error) {
-	err = r.change(ctx, s, func(ctx context.Context) error {
+	err = r.retryGroupRequest(ctx, s, func(ctx context.Context) error {
 		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
@@ -102,7 +101,7 @@ func (r *Log) add(
 		id = m.Replica(n)
 		switch {
 		case id == 0:
-			if err := r.vacate(ctx, s, m, addr); err != nil {
+			if err := r.freeAddress(ctx, s, m, addr); err != nil {
 				return err
 			}
 			id = max(m.Next(n), r.group(s).lowestReplica(n))
@@ -120,9 +119,10 @@ func (r *Log) add(
 	return id, err
 }
 
-// vacate removes the member whose address a new one takes over, since the library allows an address
-// only once in a group. That member can't be running, so the group loses no working replica.
-func (r *Log) vacate(
+// freeAddress removes the member that has addr, if any, since dragonboat allows an
+// address only once in a group. A new node is taking over the address, so that
+// member can't be running, and the group loses no working replica.
+func (r *Log) freeAddress(
 	ctx context.Context, s ident.ShardID, m replica.Membership, addr string,
 ) error {
 	for _, list := range []map[replica.ReplicaID]string{m.Voting, m.NonVoting} {
@@ -139,10 +139,10 @@ func (r *Log) vacate(
 	return nil
 }
 
-// RemoveReplica ends the membership of a node. The node then calls StopGroup. It
-// changes nothing for a node that is no member.
+// RemoveReplica removes node n from a group, if it is a member. That node must then
+// call StopGroup.
 func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
-	return r.change(ctx, s, func(ctx context.Context) error {
+	return r.retryGroupRequest(ctx, s, func(ctx context.Context) error {
 		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
@@ -162,9 +162,9 @@ func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID
 	})
 }
 
-// TransferLeader asks a node to lead a group and returns once it does.
+// TransferLeader makes node n the leader of a group, and waits until it is.
 func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
-	return r.change(ctx, s, func(ctx context.Context) error {
+	return r.retryGroupRequest(ctx, s, func(ctx context.Context) error {
 		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
@@ -174,7 +174,7 @@ func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeI
 			return fault.New(fault.InvalidParameter, "node %d is not a voting member of shard %d",
 				n, s)
 		}
-		changed := r.group(s).changed()
+		changed := r.group(s).leaderChanged()
 		if leader, _ := r.Leader(s); leader == n {
 			return nil
 		}
@@ -194,12 +194,13 @@ func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeI
 		if leader, _ := r.Leader(s); leader == n {
 			return nil
 		}
-		return dragonboat.ErrShardNotReady // asked again
+		return dragonboat.ErrShardNotReady // makes retryGroupRequest try again
 	})
 }
 
-// pauseLeases waits until a group's leases and promises have ended. Writes continue meanwhile, but
-// they would stop if a transfer or a change of members had to wait for that.
+// pauseLeases suspends a group's read leases, and waits until they and the promises
+// not to vote have expired. Writes continue during this wait, whereas they would
+// stall if the leader transfer or membership change itself had to wait.
 func (r *Log) pauseLeases(ctx context.Context, s ident.ShardID) error {
 	if wait := r.group(s).leases.pause(); wait > 0 {
 		return retry.Sleep(ctx, wait)
@@ -210,9 +211,9 @@ func (r *Log) pauseLeases(ctx context.Context, s ident.ShardID) error {
 // StartGroup starts a replica that AddReplica or AddNonVoting has given to this node.
 // It returns before the replica has caught up.
 func (r *Log) StartGroup(s ident.ShardID, id replica.ReplicaID, votes bool) error {
-	r.moving.RLock()
-	defer r.moving.RUnlock()
-	if r.still {
+	r.replicasMu.RLock()
+	defer r.replicasMu.RUnlock()
+	if r.replicasClosed {
 		return replica.ErrClosing
 	}
 	g := r.group(s)
@@ -243,12 +244,12 @@ func (r *Log) StartGroup(s ident.ShardID, id replica.ReplicaID, votes bool) erro
 	return r.start(s, id, nil, true)
 }
 
-// FoundGroup starts this node's replica of a new, empty group, unless it has had one. All founders
-// must be given the same members.
+// FoundGroup starts this node's replica of a new, empty group, unless the node has
+// had a replica and left the group. All founding nodes must pass the same members.
 func (r *Log) FoundGroup(s ident.ShardID, members Members) error {
-	r.moving.RLock()
-	defer r.moving.RUnlock()
-	if r.still {
+	r.replicasMu.RLock()
+	defer r.replicasMu.RUnlock()
+	if r.replicasClosed {
 		return replica.ErrClosing
 	}
 	if left, err := r.hasLeft(s); left || err != nil {
@@ -257,12 +258,12 @@ func (r *Log) FoundGroup(s ident.ShardID, members Members) error {
 	return r.startNew(s, members)
 }
 
-// StopGroup stops the replica that this node has of a shard and removes its data. The
-// node must not be a member any more: else the group may lose what it has answered.
+// StopGroup stops this node's replica of a shard and deletes its data. The node
+// must have been removed from the group, or the group may lose acknowledged writes.
 func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
-	r.moving.RLock()
-	defer r.moving.RUnlock()
-	if r.still {
+	r.replicasMu.RLock()
+	defer r.replicasMu.RUnlock()
+	if r.replicasClosed {
 		return replica.ErrClosing
 	}
 	g := r.group(s)
@@ -289,7 +290,7 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 	if err := r.host.SyncRemoveData(ctx, raftShard(s), id); err != nil {
 		return fault.Wrap(fault.Internal, err, "remove the log of shard %d", s)
 	}
-	if err := r.leave(s); err != nil {
+	if err := r.dropShardData(s); err != nil {
 		return err
 	}
 	g.founded.Store(false)
@@ -297,10 +298,10 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 	return nil
 }
 
-// change runs f until it succeeds, fails for good or runs out of time. A request to a leader that
-// has just gone is lost without an answer, so one attempt does not get all the time: f looks at
-// the members first, which makes it safe to repeat.
-func (r *Log) change(
+// retryGroupRequest calls f until it succeeds, fails permanently, or Options.Timeout has
+// passed. A request to a leader that has just died gets no response, so each attempt has
+// a shorter timeout. f must be safe to repeat, usually by reading the members first.
+func (r *Log) retryGroupRequest(
 	ctx context.Context, s ident.ShardID, f func(context.Context) error,
 ) error {
 	if r.group(s) == nil || !r.group(s).held.Load() {

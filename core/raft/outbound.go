@@ -12,13 +12,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// outboundFilter shows the library's messages to the leases, and drops redundant ones.
+// outboundFilter runs outgoing messages through the lease protocol, and drops
+// redundant acknowledgements.
 type outboundFilter struct {
 	raftio.ITransport
 	r *Log
 }
 
-// GetConnection implements raftio.ITransport.
 func (f outboundFilter) GetConnection(ctx context.Context, target string) (
 	raftio.IConnection, error,
 ) {
@@ -36,8 +36,8 @@ type filteredConnection struct {
 	connect func() (raftio.IConnection, error)
 }
 
-// replaceBroken reconnects before a batch would be lost. The library would learn of the failure
-// from that batch, separately for each of its streams, and each lost vote costs an election. A
+// replaceBroken reconnects if the connection has failed. Otherwise each of dragonboat's
+// streams would lose a batch before it noticed, and a lost vote costs an election. A
 // batch whose write failed is never sent again, because it may have arrived.
 func (c *filteredConnection) replaceBroken() error {
 	if s, ok := c.IConnection.(stream); !ok || !s.c.broken() {
@@ -51,7 +51,6 @@ func (c *filteredConnection) replaceBroken() error {
 	return err
 }
 
-// SendMessageBatch implements raftio.IConnection.
 func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if err := c.replaceBroken(); err != nil {
 		return err
@@ -62,8 +61,9 @@ func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 		if g == nil {
 			return true
 		}
-		// While any read is pending, the library sends no heartbeats to replicas without a vote. A
-		// busy one would get no lease, and after a lost message no entries either.
+		// While any read is pending, dragonboat sends no heartbeats to non-voting
+		// replicas, so add one. Otherwise a replica that reads constantly would get
+		// no lease, and after a lost message no entries either.
 		if m.Type == raftpb.ReadIndexResp && g.leases.lacksHeartbeat(m.To) {
 			beat := raftpb.Message{
 				Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term,
@@ -78,7 +78,8 @@ func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 		return nil
 	}
 	err := c.IConnection.SendMessageBatch(batch)
-	// A silent socket accepts writes for seconds before it is closed.
+	// A successful write proves no contact if the socket is silent: it accepts
+	// writes for seconds before it is closed.
 	if s, ok := c.IConnection.(stream); err == nil && (!ok || !s.c.socket.Silent()) {
 		c.r.noteResponses(batch.Requests)
 	}
@@ -101,8 +102,9 @@ func keepMessages(list []raftpb.Message, keep func(*raftpb.Message) bool) []raft
 	return list[:kept]
 }
 
-// lastAck is a follower's latest acknowledgement. The library acknowledges each entry again when it
-// hears of its commit, which is a quarter of all messages for a write.
+// lastAck is a follower's latest acknowledgement, saved to drop a duplicate.
+// dragonboat acknowledges each entry again when it learns of the commit, which
+// accounts for a quarter of a write's messages.
 type lastAck struct {
 	mu          sync.Mutex
 	term, index uint64

@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// proposal is a command that waits for its outcome.
 type proposal struct {
 	c     *command.Command
 	state atomic.Int32
@@ -26,12 +25,21 @@ type proposal struct {
 	err   error
 }
 
-// states of a proposal.
+// States of a proposal. The proposer and a caller that gives up race to leave waiting.
 const (
-	waiting int32 = iota
-	taken         // into an entry
-	withdrawn
+	waiting   int32 = iota
+	taken           // packed into an entry, so it may commit
+	withdrawn       // the caller gave up first, so it will never be proposed
 )
+
+// Propose implements replica.Log. It waits up to Options.Timeout for c to enter a
+// Raft entry, and as long again for this node to apply that; see proposeUntilApplied.
+// It then fails with NO_QUORUM, whose message says whether c may still commit.
+func (r *Log) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
+	r.totals.proposals.Add(1)
+	out, err := r.propose(ctx, c)
+	return out, r.totals.countNoQuorum(err)
+}
 
 func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
 	g := r.group(c.Shard)
@@ -73,7 +81,8 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 	return p.out, nil
 }
 
-// ProposeAll implements replica.Log by two phases.
+// ProposeAll implements replica.Log. Several commands are committed in two phases;
+// see replica.Coordinator.
 func (r *Log) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
 	if len(cs) == 1 {
 		out, err := r.Propose(ctx, cs[0])
@@ -82,12 +91,12 @@ func (r *Log) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Ou
 		}
 		return []apply.Outcome{out}, nil
 	}
-	return r.several.Commit(ctx, cs)
+	return r.coordinator.Commit(ctx, cs)
 }
 
 func (g *group) enqueue(ctx context.Context, p *proposal, late <-chan time.Time) error {
-	g.r.using.RLock()
-	defer g.r.using.RUnlock()
+	g.r.closeMu.RLock()
+	defer g.r.closeMu.RUnlock()
 	if g.r.closed {
 		return replica.ErrClosing
 	}
@@ -120,28 +129,28 @@ func maybeWritten(s ident.ShardID) error {
 			"may still commit, so retry with the same request_id or check whether it did", s)
 }
 
-// carriage is an entry on its way from the proposer to its application here.
-type carriage struct {
-	g     *group
-	entry entry
-	bytes []byte
-	group []*proposal // one for each command
-	done  chan struct{}
-	once  sync.Once
+// inflightEntry is an entry that this node is proposing and has not yet applied.
+type inflightEntry struct {
+	g         *group
+	entry     entry
+	bytes     []byte
+	proposals []*proposal // one for each command
+	done      chan struct{}
+	once      sync.Once
 
-	// Only carry uses these.
-	gone       bool // this node has no replica any more
+	// Only proposeUntilApplied and its helpers use these fields.
+	gone       bool // this node's replica was removed
 	deadline   *time.Timer
 	extensions int // how often the deadline may still be extended
 }
 
-// proposeLoop packs what waits into entries until the log is closed and nothing
-// waits.
+// proposeLoop packs queued proposals into entries, and starts a goroutine to
+// propose each. It returns once the Log is closing and the queue is empty.
 func (g *group) proposeLoop() {
-	var held *proposal
+	var deferred *proposal
 	for {
-		first := held
-		if held = nil; first == nil {
+		first := deferred
+		if deferred = nil; first == nil {
 			select {
 			case first = <-g.queue:
 			case <-g.r.closing:
@@ -152,33 +161,33 @@ func (g *group) proposeLoop() {
 				}
 			}
 		}
-		g.room <- struct{}{} // entries on the way end within their timeouts
-		var c *carriage
-		if c, held = g.pack(first); c == nil {
-			<-g.room
+		g.inflightSlots <- struct{}{} // can't block for ever: entries in flight time out
+		var c *inflightEntry
+		if c, deferred = g.pack(first); c == nil {
+			<-g.inflightSlots
 			continue
 		}
-		g.r.wg.Go(c.carry)
+		g.r.wg.Go(c.proposeUntilApplied)
 	}
 }
 
-// pack makes an entry of the first proposal and those that wait behind it, within
-// the bounds. A command that is applied in a batch of its own is an entry of its own:
-// one that is met behind others is returned. c is nil when all were withdrawn.
-func (g *group) pack(first *proposal) (c *carriage, next *proposal) {
-	c = &carriage{g: g, done: make(chan struct{})}
+// pack builds and registers an entry from first and the proposals queued after it, up to
+// Options.EntryCommands and EntryBytes. c is nil if all were withdrawn. A command that needs its
+// own batch also needs its own entry. If pack dequeues one after others, it returns it as next.
+func (g *group) pack(first *proposal) (c *inflightEntry, next *proposal) {
+	c = &inflightEntry{g: g, done: make(chan struct{})}
 	size := 0
 	for p := first; p != nil; {
-		if p.c.Alone() && len(c.group) > 0 {
+		if p.c.Alone() && len(c.proposals) > 0 {
 			next = p
 			break
 		}
 		if p.state.CompareAndSwap(waiting, taken) {
-			c.group = append(c.group, p)
+			c.proposals = append(c.proposals, p)
 			c.entry.commands = append(c.entry.commands, p.c)
 			size += p.c.Size()
 		}
-		if p.c.Alone() || len(c.group) >= g.r.opts.EntryCommands || size >= g.r.opts.EntryBytes {
+		if p.c.Alone() || len(c.proposals) >= g.r.opts.EntryCommands || size >= g.r.opts.EntryBytes {
 			break
 		}
 		select {
@@ -187,33 +196,34 @@ func (g *group) pack(first *proposal) (c *carriage, next *proposal) {
 			p = nil
 		}
 	}
-	if len(c.group) == 0 {
+	if len(c.proposals) == 0 {
 		return nil, next
 	}
-	g.send(c, size)
+	g.register(c, size)
 	return c, next
 }
 
-// mostApart is how far apart the numbers of entries on the way are at most; a shard
-// recognises twice as many.
-const mostApart = 512
+// maxTicketSpread bounds the difference between the ticket numbers of entries in
+// flight. A shard detects duplicates among twice as many numbers.
+const maxTicketSpread = 512
 
-// send numbers and encodes an entry. It waits while one is on the way that the window
-// would lose sight of.
-func (g *group) send(c *carriage, size int) {
+// register gives an entry its ticket, encodes it and adds it to g.inflight. It
+// first waits for any entry in flight that is maxTicketSpread numbers older, which
+// could otherwise drop out of the shard's window for detecting duplicates.
+func (g *group) register(c *inflightEntry, size int) {
 	g.number++
 	c.entry.Ticket = apply.Ticket{Node: g.r.opts.Node, Run: g.r.run, Number: g.number}
 	c.bytes = c.entry.append(make([]byte, 0, size+64))
 	for {
 		g.mu.Lock()
-		var late *carriage
-		for n, other := range g.onWay {
-			if n+mostApart <= g.number {
+		var late *inflightEntry
+		for n, other := range g.inflight {
+			if n+maxTicketSpread <= g.number {
 				late = other
 			}
 		}
 		if late == nil {
-			g.onWay[g.number] = c
+			g.inflight[g.number] = c
 			g.mu.Unlock()
 			return
 		}
@@ -222,13 +232,14 @@ func (g *group) send(c *carriage, size int) {
 	}
 }
 
-// answer ends the way of an entry. outs are in the order of its commands.
-func (c *carriage) answer(outs []apply.Outcome, err error) {
+// finish completes the entry's proposals with err, or else with outs, which has one
+// outcome for each command. Only the first call has an effect.
+func (c *inflightEntry) finish(outs []apply.Outcome, err error) {
 	c.once.Do(func() {
 		c.g.mu.Lock()
-		delete(c.g.onWay, c.entry.Number)
+		delete(c.g.inflight, c.entry.Number)
 		c.g.mu.Unlock()
-		for i, p := range c.group {
+		for i, p := range c.proposals {
 			if p.err = err; err == nil {
 				p.out = outs[i]
 			}
@@ -238,28 +249,31 @@ func (c *carriage) answer(outs []apply.Outcome, err error) {
 	})
 }
 
-// Attempts to propose an entry: for how long its answer is waited for before it is
-// proposed again. Its answer may have been lost with a leader.
+// An entry may be lost with its leader, so it is proposed again if it is not applied in time.
+// The wait grows from firstAttemptWait, the default of Options.Again, to maxAttemptWait.
 const (
-	firstAttempt = time.Second
-	mostAttempts = 4 * time.Second
-	// bytesPerAttempt is how much of an entry adds the time of a first attempt to its own. On a
-	// slow link, a copy sent too early delays the entries behind it.
+	firstAttemptWait = time.Second
+	maxAttemptWait   = 4 * time.Second
+	// bytesPerAttempt scales the first wait with the entry's size: each such amount
+	// adds Options.Again. On a slow link, a copy sent too early delays later entries.
 	bytesPerAttempt = 200 << 10
 )
 
-// bytesPerExtension is how much of an entry gives it another Options.Timeout, and its attempts
-// another mostAttempts. Sending, storing and applying a large entry takes seconds on busy nodes,
-// and a copy only adds to their work.
+// bytesPerExtension scales the time limits with an entry's size: each such amount adds
+// Options.Timeout to its deadline, and maxAttemptWait to its longest wait. Sending, storing
+// and applying a large entry takes seconds on busy nodes, and a copy only adds work.
 const bytesPerExtension = 16 << 20
 
 func attemptBackoff(first time.Duration) retry.Backoff {
-	return retry.Backoff{Min: first, Max: mostAttempts}
+	return retry.Backoff{Min: first, Max: maxAttemptWait}
 }
 
-// carry proposes an entry until it is applied here, or its time is over.
-func (c *carriage) carry() {
-	defer func() { <-c.g.room }()
+// proposeUntilApplied proposes the entry until this node has applied it, its
+// deadline has passed, or the replica is removed. It proposes again when the leader
+// changes, or an attempt is refused or times out. That is safe because all copies
+// have the same ticket, and a shard applies only the first; see apply.Machine.Once.
+func (c *inflightEntry) proposeUntilApplied() {
+	defer func() { <-c.g.inflightSlots }()
 	c.deadline, c.extensions = time.NewTimer(c.g.r.opts.Timeout), len(c.bytes)/bytesPerExtension
 	defer c.deadline.Stop()
 	backoff := attemptBackoff(c.g.r.opts.Again * time.Duration(1+len(c.bytes)/bytesPerAttempt))
@@ -267,19 +281,19 @@ func (c *carriage) carry() {
 	timeouts, sent := 0, false
 	for {
 		wait := backoff.Delay(timeouts + 1)
-		began, changed := time.Now(), c.g.changed()
+		began, changed := time.Now(), c.g.leaderChanged()
 		given, ended := c.attempt(changed, wait)
 		sent = sent || given
 		switch {
 		case c.gone && !sent:
-			c.answer(nil, replica.NotHere(c.g.shard))
+			c.finish(nil, replica.NotHere(c.g.shard))
 			return
 		case !ended && !c.gone:
 		case sent:
-			c.answer(nil, maybeWritten(c.g.shard))
+			c.finish(nil, maybeWritten(c.g.shard))
 			return
 		default:
-			c.answer(nil, nothingWritten(c.g.shard))
+			c.finish(nil, nothingWritten(c.g.shard))
 			return
 		}
 		select {
@@ -287,7 +301,7 @@ func (c *carriage) carry() {
 			return
 		default:
 		}
-		if time.Since(began) < wait { // it was refused, or another node leads: nobody is slow
+		if time.Since(began) < wait { // a refusal or a new leader, not a timeout: don't back off
 			timeouts = 0
 		} else {
 			timeouts++
@@ -295,9 +309,9 @@ func (c *carriage) carry() {
 	}
 }
 
-// attempt proposes the entry once and waits for what comes of it. given is false when
-// it is sure that the group has not got it, ended is true when its time is over.
-func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, ended bool) {
+// attempt proposes the entry once, and waits up to wait for it to be applied. given is
+// false if the group certainly did not get this copy. ended is true after the deadline.
+func (c *inflightEntry) attempt(changed <-chan struct{}, wait time.Duration) (given, ended bool) {
 	timeout := c.g.r.opts.Timeout * time.Duration(1+c.extensions)
 	var rs *dragonboat.RequestState
 	id := c.g.replica.Load()
@@ -312,7 +326,7 @@ func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, 
 	case err == nil:
 		result, given = rs.AppliedC(), true
 	case errors.Is(err, dragonboat.ErrPayloadTooBig):
-		c.answer(nil, fault.New(fault.PayloadTooLarge,
+		c.finish(nil, fault.New(fault.PayloadTooLarge,
 			"the write is too large for the Raft log; split it into smaller writes"))
 		return false, false
 	case errors.Is(err, dragonboat.ErrShardNotFound):
@@ -329,8 +343,9 @@ func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, 
 		case res := <-result:
 			result = nil
 			if res.Completed() {
-				// It was applied here just before, or by a snapshot that has its outcome not.
-				c.answer(nil, maybeWritten(c.g.shard))
+				// Normally the applier has just finished the entry, and this does nothing.
+				// If it was applied as part of a snapshot, its outcomes are unknown.
+				c.finish(nil, maybeWritten(c.g.shard))
 				return given, false
 			}
 			if res.Dropped() {
@@ -350,8 +365,9 @@ func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, 
 	}
 }
 
-// extend sets a new deadline, unless the entry has had all its time or the log is closing.
-func (c *carriage) extend() bool {
+// extend moves the deadline by Options.Timeout. It returns false instead if the
+// entry has no extensions left, or the Log is closing.
+func (c *inflightEntry) extend() bool {
 	select {
 	case <-c.g.r.closing:
 		return false

@@ -17,32 +17,33 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// One shard that has lost its majority is recovered while the node keeps serving the others.
+// This file recovers a shard that has lost its majority, while the node keeps serving the others.
 //
-// While Options.Recovery names this node, the group is cut off from the network, and the stand-in
-// of alone.go answers for all other members. The replica wins an election, commits its whole log,
-// records a gap, and removes the other members with ordinary configuration changes. The state is
-// read from the stored placement, so it survives a restart, and every step can be repeated.
+// While Options.Recovery names this node, the group is cut off from the network, and a standIn
+// responds for all other members. The replica wins an election, commits its whole log, records
+// a gap in the seqs, and removes the other members with ordinary membership changes. The state
+// is read from the stored placement, so it survives a restart, and every step can be repeated.
 //
 // Seeding a new group from the applied state would drop the end of the log, which may have been
-// acknowledged. The library's ImportSnapshot has that flaw too, and needs the node stopped.
+// acknowledged. dragonboat's ImportSnapshot has that flaw too, and needs the node stopped.
 
 // recovering reports whether the shard is being recovered on this node.
 func (g *group) recovering() bool { return g.r.opts.Recovery(g.shard).Node == g.r.opts.Node }
 
-// awaitsGap reports whether other commands must wait. The gap has to come first, or it would not
-// cover the seqs that the lost replicas have assigned.
+// awaitsGap reports whether a recovery on this node has yet to record its gap, the
+// command that skips the seqs which the lost replicas may have assigned. Other
+// commands must wait until then, or they could reuse those seqs.
 func (g *group) awaitsGap() bool {
 	rec := g.r.opts.Recovery(g.shard)
 	return rec.Node == g.r.opts.Node && g.gapFor.Load() != uint32(rec.Count)
 }
 
-// skipLostSeqs records a gap before this node's first command after a restore from snapshots, since
-// readers may have cursors from the time that is lost. Each node does so, and further gaps are
-// harmless.
+// skipLostSeqs records a gap in the seqs before this node's first command after a
+// restore from disk snapshots, since readers may have cursors from the lost period.
+// Each node does so; further gaps are harmless.
 func (g *group) skipLostSeqs(ctx context.Context) error {
 	gap := &command.Command{Shard: g.shard, Clock: g.r.clock.Now(), Gap: true}
-	if gap.Version() <= g.r.machine.CommandVersion() { // or the directory is older than stamps
+	if gap.Version() <= g.r.machine.CommandVersion() { // an older cluster can't apply gaps
 		if out, err := g.r.propose(ctx, gap); err != nil {
 			return err
 		} else if out.Err != nil {
@@ -53,8 +54,9 @@ func (g *group) skipLostSeqs(ctx context.Context) error {
 	return nil
 }
 
-// lowestReplica returns the lowest id for a node's next replica. A recovered log may not show all
-// ids that the group has used, and a node never starts one again that it has removed.
+// lowestReplica returns the lowest id that node n's next replica may have. Each
+// recovery starts a new range of ids, because the recovered log may not show all
+// that the group has used, and a node refuses to restart an id that it has removed.
 func (g *group) lowestReplica(n ident.NodeID) replica.ReplicaID {
 	return replica.ReplicaID(g.r.opts.Recovery(g.shard).Count)<<32 | replica.FirstReplica(n)
 }
@@ -69,7 +71,7 @@ func (r *Log) ReplicaState(s ident.ShardID) (state replica.ReplicaState, err err
 		return state, nil
 	}
 	g := r.group(s)
-	if state.Votes, err = g.votes(); err == nil && state.Votes {
+	if state.Votes, err = g.hasVote(); err == nil && state.Votes {
 		err = g.readLogEnd(&state)
 	}
 	if err != nil {
@@ -130,17 +132,18 @@ func (r *Log) Recover(ctx context.Context, s ident.ShardID) error {
 	return nil
 }
 
-// foundEmpty replaces whatever this node has of a shard with a new group of one member.
+// foundEmpty discards this node's replica of a shard, and starts an empty group
+// with this node as its only member.
 func (r *Log) foundEmpty(ctx context.Context, g *group, id replica.ReplicaID) error {
 	if err := r.StopGroup(ctx, g.shard); err != nil {
 		return err
 	}
-	r.moving.RLock()
-	defer r.moving.RUnlock()
-	if r.still {
+	r.replicasMu.RLock()
+	defer r.replicasMu.RUnlock()
+	if r.replicasClosed {
 		return replica.ErrClosing
 	}
-	if err := r.leave(g.shard); err != nil {
+	if err := r.dropShardData(g.shard); err != nil {
 		return err
 	}
 	g.founded.Store(true)
@@ -154,11 +157,11 @@ type recoveryTransport struct {
 	standIn standIn
 }
 
-// redialAfter is how long a recovery uses a connection to an unreachable node.
+// redialAfter is how long a recovery uses an unreachable placeholder before it dials again.
 const redialAfter = 5 * time.Second
 
-// GetConnection implements raftio.ITransport. During a recovery it succeeds even if the node is
-// unreachable, because the library would otherwise drop the messages for the stand-in.
+// GetConnection succeeds during a recovery even if the node is unreachable, because
+// dragonboat would otherwise drop the messages that the stand-in must respond to.
 func (t recoveryTransport) GetConnection(ctx context.Context, target string) (
 	raftio.IConnection, error,
 ) {
@@ -177,7 +180,6 @@ type recoveryConnection struct {
 	t recoveryTransport
 }
 
-// SendMessageBatch implements raftio.IConnection.
 func (c recoveryConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	diverted := batch
 	diverted.Requests = nil
@@ -198,16 +200,15 @@ func (c recoveryConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return c.IConnection.SendMessageBatch(batch)
 }
 
-// unreachable is a connection that drops all messages, and fails after a while.
+// unreachable is a placeholder connection. It drops all messages, and after until
+// returns err, so that dragonboat dials again.
 type unreachable struct {
 	err   error
 	until time.Time
 }
 
-// Close implements raftio.IConnection.
 func (unreachable) Close() {}
 
-// SendMessageBatch implements raftio.IConnection.
 func (u unreachable) SendMessageBatch(raftpb.MessageBatch) error {
 	if time.Now().After(u.until) {
 		return u.err

@@ -15,38 +15,41 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// The library can't take a vote away from a replica. So the leader removes the replica, and adds
-// the node again without a vote. The node then rejoins: it replaces its log, but keeps its data.
-// Emptying the system shard instead would show the node a past placement while the log is replayed.
+// dragonboat can't take a vote away from a replica. So the leader removes the
+// replica, and adds the node again without a vote. The node then rejoins: it
+// replaces its log, but keeps its data. Emptying the system shard instead would
+// show the node a past placement while the log is replayed.
 //
-// The library refuses a new replica whose state machine has applied anything. Until the new log has
-// an entry, the state machine therefore reports that it is empty, and skips what it already has.
+// dragonboat refuses a new replica whose state machine has applied anything. Until
+// the new log has an entry, the state machine therefore reports that it is empty,
+// and skips the entries that it has already applied.
 
-// keyRejoining is in the node's partition, with a shard: -> the replica that takes over the data.
+// keyRejoining, followed by a shard, is a key in the node's partition. Its value is
+// the id of the new replica that takes over the shard's data.
 const keyRejoining = "rejoining"
 
-// rejoinState is a group's progress in rejoining.
 type rejoinState struct {
 	running  atomic.Bool   // a goroutine is replacing the replica
 	recorded atomic.Bool   // the store has keyRejoining
-	skipUpTo atomic.Uint64 // index that an earlier replica has applied
+	skipUpTo atomic.Uint64 // last index that the previous replica applied
 }
 
-// Rejoin replaces this node's replica of a shard by a later one without a vote, which the group has
-// given it instead. It does nothing if the node has no earlier replica. After an error, call it
-// again.
+// Rejoin replaces this node's replica of a shard with the non-voting replica id,
+// and keeps the shard's data. It does nothing unless the node has a replica with a
+// lower id. After an error, call it again.
 func (r *Log) Rejoin(ctx context.Context, s ident.ShardID, id replica.ReplicaID) error {
-	r.moving.RLock()
-	defer r.moving.RUnlock()
-	if r.still {
+	r.replicasMu.RLock()
+	defer r.replicasMu.RUnlock()
+	if r.replicasClosed {
 		return replica.ErrClosing
 	}
 	g := r.group(s)
 	if g == nil || !g.isSupersededBy(uint64(id)) {
 		return nil
 	}
-	// The old replica must finish a snapshot, or the new one would apply entries to half of it.
-	if err := g.requireWhole(); err != nil {
+	// The old replica must finish installing any snapshot, or the new one would
+	// apply entries to incomplete data.
+	if err := g.requireNoPartialSnapshot(); err != nil {
 		return err
 	}
 	var b store.Batch
@@ -73,7 +76,7 @@ func (g *group) isSupersededBy(id uint64) bool {
 	return current != 0 && id > current && nodeOf(id) == g.r.opts.Node
 }
 
-func (g *group) requireWhole() error {
+func (g *group) requireNoPartialSnapshot() error {
 	v := g.r.db.View()
 	defer v.Release()
 	installing, err := g.isInstalling(v)
@@ -85,20 +88,21 @@ func (g *group) requireWhole() error {
 }
 
 func (g *group) startRejoined(id replica.ReplicaID) error {
-	if err := g.requireWhole(); err != nil {
+	if err := g.requireNoPartialSnapshot(); err != nil {
 		return err
 	}
 	g.founded.Store(false)
 	return g.r.start(g.shard, id, nil, true)
 }
 
-// rejoinSoon is Rejoin in the background. It is for the system shard, where the node can learn of
-// its new replica only from the leader's messages to that. Each of them is a reason to try again.
+// rejoinSoon runs Rejoin in the background, unless it is running. It serves the
+// system shard, where a node learns of its new replica only from the leader's
+// messages to that replica. After a failure, the next such message tries again.
 func (g *group) rejoinSoon(id uint64) {
 	if !g.rejoin.running.CompareAndSwap(false, true) {
 		return
 	}
-	g.r.begin(func() {
+	g.r.goUnlessClosed(func() {
 		defer g.rejoin.running.Store(false)
 		if err := g.r.Rejoin(g.r.life, g.shard, replica.ReplicaID(id)); err != nil {
 			g.r.opts.Logger.Warn("failed to rejoin a shard without a vote; will retry",
@@ -149,7 +153,8 @@ func (r *Log) resumeRejoins() (map[ident.ShardID]bool, error) {
 	return started, nil
 }
 
-// openRejoined returns the index that the library is told has been applied.
+// openRejoined returns the applied index to report to dragonboat: 0 while the
+// replica is rejoining, and otherwise applied.
 func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
 	id, err := g.rejoiningAs(v)
 	if g.rejoin.recorded.Store(id != 0); id == 0 {
@@ -160,8 +165,9 @@ func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
 	return 0, nil
 }
 
-// unapplied returns the entries that no earlier replica has applied. The new log has them, so from
-// now on a restart can report the real index.
+// unapplied returns list without the entries that the previous replica applied
+// before a rejoin. It also removes keyRejoining: the new log now has entries, so a
+// restart can report the real applied index.
 func (g *group) unapplied(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	if g.rejoin.recorded.Swap(false) {
 		var b store.Batch

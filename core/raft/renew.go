@@ -20,16 +20,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// The library keeps the log in an engine of its own, which writes over files of the past instead
-// of making new ones. What these hold is not read, and it is there. The engine asks a variable
-// of its file system package for files, the one place where that can be changed.
+// Erased data must also leave the files of the Raft log. dragonboat's Pebble
+// recycles old write-ahead logs instead of deleting them, so old entries can stay
+// on disk indefinitely. During Renew, we therefore delete such files. The only hook
+// for that is the global variable vfs.Default.
 
-// renewing is above 0 while files of the past are deleted.
+// renewing counts the running calls of Renew. While it is above 0, no file is recycled.
 var renewing atomic.Int32
 
 type renewedFiles struct{ vfs.FS }
 
-// ReuseForWrite implements vfs.FS.
 func (f renewedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 	if renewing.Load() == 0 {
 		return f.FS.ReuseForWrite(old, name)
@@ -40,11 +40,12 @@ func (f renewedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 	return f.Create(name)
 }
 
-// renewFiles has the library use renewedFiles and markedFiles from its next start on.
+// renewFiles installs renewedFiles and markedFiles for every dragonboat started afterwards.
 var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{markedFiles{vfs.Default}} })
 
-// Reached returns up to where this node has applied the logs of its replicas: behind all that was
-// answered, since the library keeps the last one of the entries that are cut.
+// Reached returns, for each shard on this node, an applied Raft index that is past
+// all acknowledged writes, for use with Renew. It first appends a no-op to each
+// log, because dragonboat retains the last entry of a truncated range.
 func (r *Log) Reached(ctx context.Context) (map[ident.ShardID]uint64, error) {
 	var held []ident.ShardID
 	for _, g := range r.allGroups() {
@@ -52,7 +53,7 @@ func (r *Log) Reached(ctx context.Context) (map[ident.ShardID]uint64, error) {
 			continue
 		}
 		held = append(held, g.shard)
-		if err := r.nothing(ctx, g); err != nil {
+		if err := r.proposeNoop(ctx, g); err != nil {
 			return nil, err
 		}
 	}
@@ -66,19 +67,20 @@ func (r *Log) Reached(ctx context.Context) (map[ident.ShardID]uint64, error) {
 	return reached, nil
 }
 
-// renewals bounds how often the logs are cut until all files of the past are gone: a cut of each
-// group begins one.
-const renewals = 20
+// maxRenewRounds bounds how often Renew truncates the logs while it waits for the
+// old write-ahead logs to disappear. Each truncation starts a new one.
+const maxRenewRounds = 20
 
-// Renew has the files of the log hold nothing of the entries up to those that all nodes have
-// Reached. It returns how many entries went.
+// Renew removes each shard's entries up to the index in upTo from this node's log,
+// and from its files on disk. All nodes must have applied those entries; see
+// Reached. It returns the number of entries removed.
 func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 	removed uint64, err error,
 ) {
 	renewing.Add(1)
 	defer renewing.Add(-1)
 	var old []string
-	for round := range renewals {
+	for round := range maxRenewRounds {
 		for _, g := range r.allGroups() {
 			if index := upTo[g.shard]; index > 0 && g.held.Load() {
 				n, err := r.cutTo(ctx, g, index)
@@ -88,14 +90,14 @@ func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 				removed += n
 			}
 		}
-		if round == 0 { // only now nothing is written any more that is to go
-			old, err = r.files()
+		if round == 0 { // files created from now on can't contain the removed entries
+			old, err = r.walFiles()
 			if err != nil {
 				return removed, err
 			}
 			continue
 		}
-		there, err := r.files()
+		there, err := r.walFiles()
 		if err != nil {
 			return removed, err
 		}
@@ -115,8 +117,7 @@ func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 		"the Raft log files that must be rewritten are still in use; the rewrite will be retried")
 }
 
-// nothing adds an entry to a log that changes nothing.
-func (r *Log) nothing(ctx context.Context, g *group) error {
+func (r *Log) proposeNoop(ctx context.Context, g *group) error {
 	out, err := replica.Propose(ctx, r, &command.Command{Shard: g.shard, Clock: r.clock.Now()})
 	if err == nil {
 		err = out.Err
@@ -124,11 +125,12 @@ func (r *Log) nothing(ctx context.Context, g *group) error {
 	return err
 }
 
-// cutAttempts bounds how often cutTo asks for a snapshot. The library refuses one while it still
-// works on a request that has timed out or was cancelled.
+// cutAttempts bounds how often cutTo requests a snapshot. dragonboat refuses one
+// while it still works on a request that has timed out or was cancelled.
 const cutAttempts = 10
 
-// cutTo removes the entries of a replica up to an index, once there is a later one.
+// cutTo truncates and compacts the replica's log up to index, and returns the number of
+// entries removed. It first appends a no-op, since the snapshot must be at a later index.
 func (r *Log) cutTo(ctx context.Context, g *group, index uint64) (removed uint64, err error) {
 	if err := g.beginCut(ctx); err != nil {
 		return 0, err
@@ -137,15 +139,15 @@ func (r *Log) cutTo(ctx context.Context, g *group, index uint64) (removed uint64
 	first, _ := g.logRange()
 	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
-		if err := errors.Join(r.nothing(ctx, g), r.Barrier(ctx, g.shard)); err != nil {
+		if err := errors.Join(r.proposeNoop(ctx, g), r.Barrier(ctx, g.shard)); err != nil {
 			return 0, err
 		}
 		if err = r.tryCutTo(ctx, g, index); err == nil {
 			break
 		}
-		passing := dragonboat.IsTempError(err) || errors.Is(err, dragonboat.ErrRejected) ||
+		temporary := dragonboat.IsTempError(err) || errors.Is(err, dragonboat.ErrRejected) ||
 			errors.Is(err, context.DeadlineExceeded)
-		if !passing || attempt == cutAttempts || retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
+		if !temporary || attempt == cutAttempts || retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
 			return 0, fault.New(fault.StorageUnavailable, "truncate the log of shard %d: %v", g.shard, err)
 		}
 	}
@@ -168,20 +170,20 @@ func (r *Log) tryCutTo(ctx context.Context, g *group, index uint64) error {
 	if err != nil && (!errors.Is(err, dragonboat.ErrRejected) || !isCut()) {
 		return err
 	}
-	for !isCut() { // it is done by the library a moment later
+	for !isCut() { // dragonboat truncates shortly after the snapshot
 		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			return ctx.Err()
 		}
 	}
-	// The library records the cut after it shows, and before its next step for this replica.
-	if err := r.nothing(ctx, g); err != nil {
+	// dragonboat shows the truncation before it records it, which it does before
+	// the replica's next step. The no-op forces that step.
+	if err := r.proposeNoop(ctx, g); err != nil {
 		return err
 	}
 	return g.compact(ctx)
 }
 
-// files returns the files that the engine of the library logs to.
-func (r *Log) files() (names []string, err error) {
+func (r *Log) walFiles() (names []string, err error) {
 	err = filepath.WalkDir(r.opts.Dir, func(path string, _ fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

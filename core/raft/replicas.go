@@ -21,18 +21,18 @@ import (
 
 func nodeOf(id uint64) ident.NodeID { return replica.ReplicaID(id).Node() }
 
-// Elections and heartbeats, in units of Options.RTT.
+// The election timeout and the heartbeat interval, in units of Options.RTT.
 const (
 	electionRTT  = 8
 	heartbeatRTT = 2
 )
 
-// unapplied bounds the bytes of a group's log that wait in memory to be applied. When
-// it is full, proposals are refused for now.
-const unapplied = 64 << 20
+// maxUnappliedBytes bounds the entries of a group that wait in memory to be
+// applied. Above it, dragonboat temporarily refuses proposals.
+const maxUnappliedBytes = 64 << 20
 
-// startGroups starts the replicas that were here before, and those of
-// Options.Groups that are new.
+// startGroups restarts the node's existing replicas, and creates the missing ones
+// that Options.Groups lists.
 func (r *Log) startGroups(ctx context.Context) error {
 	if err := r.addGroups(r.machine.LastShard()); err != nil {
 		return err
@@ -61,11 +61,11 @@ func (r *Log) startGroups(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case left:
-			err = r.leave(s) // the node may have been stopped before
+			err = r.dropShardData(s) // a crash may have interrupted StopGroup
 		default:
 			err = r.startNew(s, members)
 		}
-		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) { // by a release without keyLeft
+		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) { // removed before keyLeft existed
 			return err
 		}
 	}
@@ -77,8 +77,8 @@ func (r *Log) startGroups(ctx context.Context) error {
 	return nil
 }
 
-// start starts a replica, with the members of a group that is new, and returns once
-// what the store has of it can be read.
+// start starts replica id of a shard, and returns once the shard is readable. Pass members
+// to found a new group, join to enter an existing one, and neither to restart a replica.
 func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join bool) error {
 	g := r.group(s)
 	if g == nil {
@@ -96,7 +96,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err != nil {
 		return err
 	}
-	if err := r.isReadable(g); err != nil {
+	if err := r.checkAppliedIndex(g); err != nil {
 		return err
 	}
 	g.leases.start(uint64(id), !join && len(members) == 0)
@@ -104,7 +104,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		select {
-		case <-r.stalled: // it never gets ready: have the library give up
+		case <-r.stalled: // the node has failed, so the replica would never become ready
 			untilStopped(func() error { return r.host.StopReplica(raftShard(s), uint64(id)) }, ready)
 		case <-ready:
 		}
@@ -117,8 +117,9 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if f := r.failed.Load(); f != nil {
 		return f
 	}
-	// A node that lags may ask for a replica that it has already removed. The library refuses, but
-	// has recorded it again by then, and would list it at every later start.
+	// A node that lags may try to start a replica that it has already removed.
+	// dragonboat refuses, but has recorded the replica again by then, and would
+	// list it at every later start.
 	if errors.Is(err, dragonboat.ErrReplicaRemoved) {
 		if err := r.host.RemoveData(raftShard(s), uint64(id)); err != nil {
 			return fault.Wrap(fault.Internal, err, "forget the removed replica of shard %d", s)
@@ -127,7 +128,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "start the replica of shard %d", s)
 	}
-	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // else it was removed meanwhile
+	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // fails if removed meanwhile
 		g.durable.Store(&replicaLog{log, uint64(id)})
 	}
 	g.heldMu.Lock()
@@ -137,9 +138,9 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	return nil
 }
 
-// untilStopped stops a replica that is being started. The library refuses to while it has not
-// come to the replica yet, and would then wait for it for ever, so it is asked until it did or
-// the start is over.
+// untilStopped calls stop until it succeeds or ready is closed. It aborts the start
+// of a replica: dragonboat refuses to stop one that it has not registered yet, and
+// would then wait for ever for it to become ready.
 func untilStopped(stop func() error, ready <-chan struct{}) {
 	tick := time.NewTicker(retryPause)
 	defer tick.Stop()
@@ -152,8 +153,9 @@ func untilStopped(stop func() error, ready <-chan struct{}) {
 	}
 }
 
-// isReadable tells what is wrong with the state machine before the library opens it.
-func (r *Log) isReadable(g *group) error {
+// checkAppliedIndex returns an error if the shard's applied index can't be read.
+// The same error from stateMachine.Open would crash the process.
+func (r *Log) checkAppliedIndex(g *group) error {
 	v := r.db.View()
 	defer v.Release()
 	_, _, err := appliedIndex(v, g.part)
@@ -164,14 +166,14 @@ func groupConfig(s ident.ShardID, id replica.ReplicaID, nonVoting bool) config.C
 	return config.Config{
 		ReplicaID: uint64(id), ShardID: raftShard(s), IsNonVoting: nonVoting,
 		CheckQuorum: true, PreVote: true, ElectionRTT: electionRTT, HeartbeatRTT: heartbeatRTT,
-		MaxInMemLogSize: unapplied, WaitReady: true,
+		MaxInMemLogSize: maxUnappliedBytes, WaitReady: true,
 		DisableAutoCompactions: true, // see compact.go
 	}
 }
 
-// startNew starts the replica of a new group. What the store has of the shard from a
-// time without a cluster is where the group begins, so it has this member only, and
-// the others are added later.
+// startNew starts this node's replica of a new group. If the shard has data from a
+// standalone server, that becomes the group's initial state. This node must then be
+// the only member; the others are added later.
 func (r *Log) startNew(s ident.ShardID, members Members) error {
 	g := r.group(s)
 	if g == nil || members[r.opts.Node] == "" {
@@ -200,11 +202,11 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 	return r.start(s, replica.FirstReplica(r.opts.Node), members, false)
 }
 
-// Keys of the node's partition for one shard. See docs/format/shard.md.
+// Prefixes of keys in the node's partition, with empty values. See docs/format/shard.md.
 const (
-	keyInherited = "inherited" // shard -> nothing: the log does not have all from its begin
-	keyNonVoting = "nonvoting" // shard, replica -> nothing: it was started without a vote
-	keyLeft      = "left"      // shard -> nothing: the node founded its group and has left it since
+	keyInherited = "inherited" // + shard: it has data that predates its log; see finishInherited
+	keyNonVoting = "nonvoting" // + shard, replica: the replica was started without a vote
+	keyLeft      = "left"      // + shard: the node has left the group, and must not found it again
 )
 
 func shardKey(key string, s ident.ShardID) []byte {
@@ -229,8 +231,8 @@ func (r *Log) hasLeft(s ident.ShardID) (bool, error) {
 	return found, err
 }
 
-// finishInherited cuts the log of a group that began with data, so that a replica that
-// is added has to begin with a snapshot.
+// finishInherited truncates the log of a group that was founded on existing data.
+// The log lacks that data, so a new replica must be made to start from a snapshot.
 func (r *Log) finishInherited(ctx context.Context, g *group) error {
 	v := r.db.View()
 	_, inherited, err := v.Get(r.node, shardKey(keyInherited, g.shard))
@@ -255,7 +257,7 @@ func (r *Log) finishInherited(ctx context.Context, g *group) error {
 	return r.db.Commit(&b, true)
 }
 
-// cutAll takes a snapshot and returns once the log has nothing from before.
+// cutAll takes a snapshot, and waits until the entries before it are truncated.
 func (g *group) cutAll(ctx context.Context) error {
 	_, err := g.r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
 		OverrideCompactionOverhead: true,
@@ -281,8 +283,8 @@ func (g *group) cutAll(ctx context.Context) error {
 	}
 }
 
-// handOver gives the groups that this node leads to others, so that they need not find
-// out that it is gone. It is not waited for long.
+// handOver asks other nodes to take over the groups that this node leads, so that a
+// shutdown does not cost an election timeout. It waits only briefly for the transfers.
 func (r *Log) handOver() {
 	r.retireLeases()
 	asked := false
@@ -292,7 +294,7 @@ func (r *Log) handOver() {
 		}
 		for id := range g.members() {
 			if id.Node() != r.opts.Node {
-				// When it is refused, the group elects another leader by itself.
+				// If the transfer fails, the group elects a new leader anyway.
 				_ = r.host.RequestLeaderTransfer(raftShard(g.shard), uint64(id))
 				asked = true
 				break
@@ -320,8 +322,8 @@ func (r *Log) retireLeases() {
 	<-end.C
 }
 
-// members returns the voting members of a group as this node knows them, with their
-// addresses.
+// members returns the group's voting members and their addresses, from this node's
+// local state, which may be stale.
 func (g *group) members() map[replica.ReplicaID]string {
 	all := make(map[replica.ReplicaID]string)
 	for id, addr := range g.info().Replicas {
@@ -330,7 +332,7 @@ func (g *group) members() map[replica.ReplicaID]string {
 	return all
 }
 
-// info returns the library's description of this node's replica, which is empty if it has none.
+// info returns dragonboat's description of this node's replica, or zero if there is none.
 func (g *group) info() dragonboat.ShardInfo {
 	host := g.r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 	for _, s := range host.ShardInfoList {

@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A snapshot is all that a store has of a shard: the shard's partition and those of its
-// tables, as frames. See docs/format/raft.md.
+// A snapshot is a shard's complete data, that is, its own partition and those of
+// its tables, encoded as frames. See docs/format/raft.md.
 const (
 	snapshotMagic  = "KALAMSHD"
 	snapshotFormat = 1
@@ -24,19 +24,19 @@ const (
 
 // Kinds of frames.
 const (
-	framePartition = 1 // the name of the partition of the pairs that follow
-	framePairs     = 2
-	frameEnd       = 3 // how many pairs there were
+	framePartition = 1 // names the partition of the pairs that follow
+	framePairs     = 2 // keys and values
+	frameEnd       = 3 // ends the snapshot, with the total number of pairs
 )
 
 const (
-	frameBytes = 256 << 10 // from which on a frame of pairs ends
-	frameMost  = 1 << 30   // what a reader takes
-	frameHead  = 5         // kind, length
+	frameBytes    = 256 << 10 // size at which the writer ends a frame of pairs
+	maxFrameBytes = 1 << 30   // largest frame that the reader accepts
+	frameHead     = 5         // size of a frame's header: kind and length
 )
 
-// writeSnapshot writes what a view has of the shard. An error of w means that the
-// replica it is for has gone, which is not ours.
+// writeSnapshot writes the shard's data in v to w. An error from the store fails the node.
+// An error from w only aborts the snapshot, since it means that the receiver is gone.
 func (g *group) writeSnapshot(v *store.View, w io.Writer, stop <-chan struct{}) error {
 	names, err := apply.Partitions(v, g.part)
 	if err != nil {
@@ -57,19 +57,19 @@ func (g *group) writeSnapshot(v *store.View, w io.Writer, stop <-chan struct{}) 
 		return nil
 	case errors.Is(s.err, statemachine.ErrSnapshotStopped):
 		return s.err
-	case s.read:
+	case s.storeFailed:
 		g.r.fail(s.err)
 	}
 	return statemachine.ErrSnapshotAborted
 }
 
 type snapshotWriter struct {
-	w     io.Writer
-	stop  <-chan struct{}
-	buf   []byte
-	pairs uint64
-	err   error
-	read  bool // err is of reading the store
+	w           io.Writer
+	stop        <-chan struct{}
+	buf         []byte
+	pairs       uint64
+	err         error
+	storeFailed bool // err came from the store, not from w
 }
 
 func (s *snapshotWriter) write(b []byte) {
@@ -110,7 +110,7 @@ func (s *snapshotWriter) partition(v *store.View, p store.Partition) {
 	}
 	s.flush()
 	if err := it.Close(); err != nil && s.err == nil {
-		s.err, s.read = err, true
+		s.err, s.storeFailed = err, true
 	}
 }
 
@@ -133,17 +133,16 @@ func appendBytes(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// snapshotSink takes what a snapshot has, in its order.
 type snapshotSink interface {
 	partition(keyspace.Name) error
-	pair(key, value []byte) error // the slices are the sink's
+	pair(key, value []byte) error // may retain the slices
 }
 
-// readSnapshot reads the snapshot of a shard to its end.
+// readSnapshot decodes and verifies a shard's snapshot, and passes its contents to sink.
 func readSnapshot(r io.Reader, shard ident.ShardID, sink snapshotSink) error {
 	head := make([]byte, len(snapshotMagic)+3)
 	if _, err := io.ReadFull(r, head); err != nil {
-		return cut(err)
+		return snapshotReadError(err)
 	}
 	at := len(snapshotMagic)
 	switch {
@@ -182,17 +181,17 @@ func readSnapshot(r io.Reader, shard ident.ShardID, sink snapshotSink) error {
 func readFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	var head [frameHead]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {
-		return 0, nil, cut(err)
+		return 0, nil, snapshotReadError(err)
 	}
 	n := binary.BigEndian.Uint32(head[1:])
-	if n > frameMost {
+	if n > maxFrameBytes {
 		return 0, nil, fault.New(fault.Corruption,
 			"the snapshot contains a frame that is too large")
 	}
-	// It grows with what is there, so that a damaged length takes no memory.
+	// Grow the buffer as data arrives, so that a damaged length can't allocate much memory.
 	body, err := io.ReadAll(io.LimitReader(r, int64(n)+4))
 	if err != nil || len(body) < int(n)+4 {
-		return 0, nil, cut(err)
+		return 0, nil, snapshotReadError(err)
 	}
 	payload = body[:n]
 	sum := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, payload)
@@ -202,7 +201,7 @@ func readFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	return head[0], payload, nil
 }
 
-func cut(err error) error {
+func snapshotReadError(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fault.New(fault.Corruption, "the snapshot is truncated")
 	}

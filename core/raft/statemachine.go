@@ -12,30 +12,30 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// machineState is what the state machine of a group keeps.
+// machineState tracks how far a group's log is applied, and when to truncate it.
 type machineState struct {
-	applied atomic.Uint64 // index of the Raft log that is applied and visible
-	size    atomic.Int64  // bytes applied since the log was cut
-	cutting atomic.Bool   // the log is being cut
-	count   atomic.Uint64 // entries likewise
+	applied atomic.Uint64 // last Raft index that is applied and visible
+	size    atomic.Int64  // bytes applied since the last truncation
+	cutting atomic.Bool   // a truncation is in progress
+	count   atomic.Uint64 // entries applied since the last truncation
 
-	sending   atomic.Int32              // snapshots on their way to other replicas
-	keepUntil atomic.Pointer[time.Time] // see keepsLog
+	sending   atomic.Int32              // snapshots being sent to other replicas
+	keepUntil atomic.Pointer[time.Time] // no automatic truncation before this; see keepLog
 }
 
-func (g *group) grew(bytes int) {
+func (g *group) countApplied(bytes int) {
 	g.size.Add(int64(bytes))
 	g.count.Add(1)
 }
 
-// stateMachine is a group as the library drives it. An error from one of its methods
-// ends the process there, so that only what can't be gone on with is one.
+// stateMachine adapts a group to dragonboat's state machine interface. dragonboat crashes the
+// process on most errors from these methods, so they call Log.fail instead where they can.
 type stateMachine struct{ g *group }
 
 var _ statemachine.IOnDiskStateMachine = stateMachine{}
 
-// Open returns the index up to which the log is applied in the store. It is 0 where a
-// snapshot was being installed, which is done again then.
+// Open returns the last Raft index that the store has applied. After an interrupted
+// snapshot installation it returns 0, so that dragonboat installs the snapshot again.
 func (m stateMachine) Open(<-chan struct{}) (uint64, error) {
 	g := m.g
 	v := g.r.db.View()
@@ -51,48 +51,49 @@ func (m stateMachine) Open(<-chan struct{}) (uint64, error) {
 	return g.openRejoined(v, index)
 }
 
-// Update applies entries and returns when readers see them and who proposed them here
-// is answered.
+// Update applies committed entries. It returns once readers see them, and their
+// local proposers have their outcomes.
 func (m stateMachine) Update(all []statemachine.Entry) ([]statemachine.Entry, error) {
 	list, err := m.g.unapplied(all)
 	if err != nil {
 		m.g.r.fail(err)
 		return m.stall(all)
 	}
-	p := &portion{g: m.g, entries: make([]indexed, len(list))}
+	p := &applyRequest{g: m.g, entries: make([]committedEntry, len(list))}
 	for i := range list {
-		// What is parsed is kept by the batch and by live queries, and aliases the bytes,
-		// which are the library's.
+		// The parsed commands alias their input, and the batch and live queries
+		// retain them. Clone the bytes, because dragonboat owns them.
 		e, err := parseEntry(bytes.Clone(list[i].Cmd))
 		if err != nil {
 			m.g.r.fail(err)
 			return m.stall(all)
 		}
-		p.entries[i] = indexed{entry: e, index: list[i].Index, bytes: len(list[i].Cmd)}
+		p.entries[i] = committedEntry{entry: e, index: list[i].Index, bytes: len(list[i].Cmd)}
 	}
-	if err := m.g.r.hand(p); err != nil {
+	if err := m.g.r.runOnApplier(p); err != nil {
 		return m.stall(all)
 	}
 	m.g.cutLog()
 	return all, nil
 }
 
-// stall keeps entries that can't be applied from being taken for applied until the log
-// is closed. Then nothing is made of it any more: no snapshot is taken.
+// stall blocks Update after the node has failed, so that dragonboat does not count
+// the entries as applied. Returning once the Log closes is harmless, because a
+// failed node takes no more snapshots.
 func (m stateMachine) stall(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	<-m.g.r.closing
 	return list, nil
 }
 
-// Lookup is not used: readers have the store.
+// Lookup is not used, because readers read the store directly.
 func (stateMachine) Lookup(any) (any, error) {
 	return nil, fault.New(fault.Unsupported,
 		"lookups through Raft are not supported; read from the store")
 }
 
-// Sync makes durable what was applied. After the node has failed there is nothing to say but
-// that it is done, since an error ends the process, and nothing comes of it: the library counts
-// on it only for a snapshot that was installed, which is durable by itself.
+// Sync makes the applied entries durable. If the node has failed, it blocks until the Log
+// closes and then returns nil, since an error would crash the process. That is harmless:
+// dragonboat then relies on Sync only for an installed snapshot, which is already durable.
 func (m stateMachine) Sync() error {
 	r := m.g.r
 	if r.failed.Load() == nil {
@@ -106,8 +107,8 @@ func (m stateMachine) Sync() error {
 	return nil
 }
 
-// PrepareSnapshot takes a view. Nothing is applied to the group meanwhile, so it has
-// just what the index says.
+// PrepareSnapshot returns a view of the store. dragonboat applies nothing to the
+// group during the call, so the view matches the snapshot's index.
 func (m stateMachine) PrepareSnapshot() (any, error) {
 	if m.g.r.failed.Load() != nil {
 		return nil, statemachine.ErrSnapshotAborted
@@ -115,7 +116,7 @@ func (m stateMachine) PrepareSnapshot() (any, error) {
 	return m.g.r.db.View(), nil
 }
 
-// SaveSnapshot writes what the view has of the shard, for a replica on another node.
+// SaveSnapshot streams the shard's data in the view from PrepareSnapshot to another node.
 func (m stateMachine) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) error {
 	v := ctx.(*store.View)
 	defer v.Release()
@@ -123,26 +124,27 @@ func (m stateMachine) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) e
 	return m.g.writeSnapshot(v, w, stop)
 }
 
-// RecoverFromSnapshot replaces what the store has of the shard.
+// RecoverFromSnapshot replaces the shard's data with a snapshot.
 //
-// When it ends without that, the replica was stopped. A worker of the library that has seen
-// the replica run, and not yet whether the snapshot is installed, would take it for that, go on
-// with the entries behind it, and panic for the hole. So it is given time to look. One that is
-// held up for longer still panics: the library tells when its workers have let go of a replica
-// only by Close, which waits for this call too.
+// It fails only if the replica was stopped, and then delays its return to avoid a
+// race in dragonboat. A worker first checks that the replica is running, and then
+// that no snapshot is being installed. If we returned between the two checks, it
+// would apply the entries after the snapshot, and panic on the missing ones. A
+// worker that is delayed for longer still panics. We can't wait for the workers
+// instead: only dragonboat's Close does that, and it also waits for this call.
 func (m stateMachine) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	err := m.g.install(r, stop)
 	if err != nil {
-		looked := time.NewTimer(workerLooks)
-		defer looked.Stop()
-		<-looked.C
+		grace := time.NewTimer(workerGracePeriod)
+		defer grace.Stop()
+		<-grace.C
 	}
 	return err
 }
 
-// workerLooks is far above what a worker of the library takes from one look at a replica to the
-// next, on a machine that has much else to do.
-const workerLooks = time.Second
+// workerGracePeriod is the delay in RecoverFromSnapshot. It is far longer than the
+// time between a dragonboat worker's two checks, even on a busy machine.
+const workerGracePeriod = time.Second
 
-// Close does nothing: the store belongs to another.
+// Close does nothing, because the state machine does not own the store.
 func (stateMachine) Close() error { return nil }

@@ -21,19 +21,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 )
 
-// How nodes exchange the messages and snapshots of the library. Its own transport writes
-// each batch of messages in three pieces, and with TLS in as many records; here batches that
-// come at the same time are one write. docs/format/raft.md has the bytes.
+// The transport carries dragonboat's messages and snapshots between nodes. dragonboat's own
+// transport needs three writes, and three TLS records, for each batch of messages. This one
+// combines concurrent batches into one write. See docs/format/raft.md for the encoding.
 
 const (
-	wireMagic  = "KALAMRFT\x01" // with the version
-	wireHeader = 5              // kind, length
-	// maxWireFrame bounds what a node takes at a time. The library sends up to 64 MiB and one
-	// message more.
+	wireMagic  = "KALAMRFT\x01" // starts a connection; the last byte is the version
+	wireHeader = 5              // size of a frame's header: kind and length
+	// maxWireFrame is the largest frame that a node accepts. dragonboat's batches
+	// have up to 64 MiB plus one message.
 	maxWireFrame = 256 << 20
-	// keptBuffer is how much of a buffer stays for the next frame.
-	keptBuffer = 1 << 20
-	// writePiece is what is written within a timeout, so that a slow link works.
+	// bufferBytes is the size up to which a frame buffer is reused. Senders also
+	// wait while more than this is unwritten.
+	bufferBytes = 1 << 20
+	// writePiece is how many bytes are written under one deadline, so that a large
+	// frame does not time out on a slow link.
 	writePiece = 64 << 10
 )
 
@@ -41,26 +43,24 @@ const (
 const (
 	wireMessages = 1 // raftpb.MessageBatch
 	wireChunk    = 2 // raftpb.Chunk, a piece of a snapshot
-	// These are empty, and only on connections with heartbeats.
+	// These frames have no payload, and occur only on connections with heartbeats.
 	wireHeartbeat = 3
-	wireEnd       = 4 // of a snapshot
+	wireEnd       = 4 // ends a snapshot
 )
 
 const (
 	handshakeTimeout = 3 * time.Second
-	// stallTimeout bounds the wait for a receiver that is alive but takes nothing.
+	// stallTimeout bounds a write to a receiver that sends heartbeats but does not read.
 	stallTimeout = 5 * time.Minute
-	acceptPause  = 100 * time.Millisecond // when the machine has no more sockets
+	acceptPause  = 100 * time.Millisecond // after Accept fails, as when out of sockets
 )
 
-// wireFactory has the library use a transport.
 type wireFactory struct {
-	life context.Context // selects the network
+	life context.Context // carries the network to use; see nodenet.From
 	tls  TLS
 	log  *slog.Logger
 }
 
-// Create implements config.TransportFactory.
 func (f wireFactory) Create(
 	c config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler,
 ) raftio.ITransport {
@@ -69,7 +69,6 @@ func (f wireFactory) Create(
 		links: make(map[string]*connection), tick: time.Duration(c.RTTMillisecond) * time.Millisecond}
 }
 
-// Validate implements config.TransportFactory.
 func (wireFactory) Validate(address string) bool {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" {
@@ -79,8 +78,8 @@ func (wireFactory) Validate(address string) bool {
 	return err == nil && n != 0
 }
 
-// transport listens for other nodes and connects to them. Each accepted connection has a
-// goroutine, which hands what comes to the library; they end in Close.
+// transport listens for other nodes and connects to them. Each accepted connection has
+// a goroutine that passes incoming frames to dragonboat. Close ends these goroutines.
 type transport struct {
 	wireFactory
 	tick     time.Duration
@@ -88,20 +87,18 @@ type transport struct {
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
 
-	lostSince sync.Map // of time.Time, by the address of a node that can't be reached
+	lostSince sync.Map // address of an unreachable node -> time.Time of the first failure
 
 	listener net.Listener
 	closing  chan struct{}
 	wg       sync.WaitGroup
 	mu       sync.Mutex
-	open     map[net.Conn]struct{} // that were accepted; nil once closed
-	links    map[string]*connection
+	open     map[net.Conn]struct{}  // accepted connections; nil after Close
+	links    map[string]*connection // outgoing connections for messages, by address
 }
 
-// Name implements raftio.ITransport.
 func (*transport) Name() string { return "kalamdb" }
 
-// Start implements raftio.ITransport.
 func (t *transport) Start() error {
 	var err error
 	if t.listener, err = nodenet.Listen(t.life, t.address); err != nil {
@@ -111,7 +108,6 @@ func (t *transport) Start() error {
 	return nil
 }
 
-// Close implements raftio.ITransport.
 func (t *transport) Close() error {
 	close(t.closing)
 	var err error
@@ -123,7 +119,7 @@ func (t *transport) Close() error {
 	t.open = nil
 	t.mu.Unlock()
 	for c := range open {
-		_ = c.Close() // its reader ends
+		_ = c.Close() // ends the goroutine that reads it
 	}
 	t.wg.Wait()
 	return err
@@ -148,22 +144,21 @@ func (t *transport) accept() {
 	}
 }
 
-// serve takes what comes on a connection, in a goroutine.
 func (t *transport) serve(c *nodenet.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
-		_ = c.Close() // nobody waits for an answer
+		_ = c.Close() // the transport is closed
 		return
 	}
 	t.open[c] = struct{}{}
 	t.wg.Go(func() {
-		err := t.answer(c)
+		err := t.receive(c)
 		t.mu.Lock()
 		known := t.open != nil
 		delete(t.open, c)
 		t.mu.Unlock()
-		_ = c.Close() // what was sent to it is read or lost
+		_ = c.Close() // it only received, so an error here loses nothing
 		if known && !errors.Is(err, io.EOF) {
 			t.log.Debug("a connection from another node was closed",
 				"from", c.RemoteAddr(), "error", err)
@@ -171,8 +166,9 @@ func (t *transport) serve(c *nodenet.Conn) {
 	})
 }
 
-// answer reads from a connection until it ends, and tells why it did.
-func (t *transport) answer(socket *nodenet.Conn) error {
+// receive does the handshake, and then reads frames until the connection ends. It
+// returns the reason for the end.
+func (t *transport) receive(socket *nodenet.Conn) error {
 	var c net.Conn = socket
 	if t.tls.Server != nil {
 		c = tls.Server(socket, offerHeartbeats(t.tls.Server))
@@ -181,7 +177,7 @@ func (t *transport) answer(socket *nodenet.Conn) error {
 		return err
 	}
 	var magic [len(wireMagic)]byte
-	if _, err := io.ReadFull(c, magic[:]); err != nil { // behind the handshake
+	if _, err := io.ReadFull(c, magic[:]); err != nil { // also does the TLS handshake
 		return err
 	}
 	if string(magic[:]) != wireMagic {
@@ -206,7 +202,7 @@ func (t *transport) answer(socket *nodenet.Conn) error {
 	return t.read(c)
 }
 
-// read hands frames to the library until they end or one is wrong, and tells which.
+// read passes frames to dragonboat until the input ends (io.EOF) or a frame is invalid.
 func (t *transport) read(r io.Reader) error {
 	var body bytes.Buffer
 	for {
@@ -214,17 +210,17 @@ func (t *transport) read(r io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := t.take(kind, body.Bytes()); err != nil {
+		if err := t.dispatch(kind, body.Bytes()); err != nil {
 			return err
 		}
-		if body.Cap() > keptBuffer {
+		if body.Cap() > bufferBytes {
 			body = bytes.Buffer{}
 		}
 	}
 }
 
-// nextFrame reads the payload of the next frame into body. It takes no more memory than has
-// come.
+// nextFrame reads the next frame's payload into body. The buffer grows only as data
+// arrives, so a false length can't allocate much memory.
 func nextFrame(r io.Reader, body *bytes.Buffer) (kind byte, err error) {
 	var head [wireHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -241,7 +237,8 @@ func nextFrame(r io.Reader, body *bytes.Buffer) (kind byte, err error) {
 	return head[0], nil
 }
 
-// decodePayload is Unmarshal, whose decoders in the library panic on some truncated messages.
+// decodePayload calls Unmarshal, and turns into an error the panics that
+// dragonboat's decoders raise on some truncated messages.
 func decodePayload(into raftpb.Unmarshaler, payload []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -251,8 +248,8 @@ func decodePayload(into raftpb.Unmarshaler, payload []byte) (err error) {
 	return into.Unmarshal(payload)
 }
 
-// take gives a payload to the library, which keeps nothing of it.
-func (t *transport) take(kind byte, payload []byte) error {
+// dispatch decodes a frame and passes it to dragonboat. The caller may reuse payload.
+func (t *transport) dispatch(kind byte, payload []byte) error {
 	switch kind {
 	case wireMessages:
 		var batch raftpb.MessageBatch

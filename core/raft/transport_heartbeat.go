@@ -24,7 +24,7 @@ func offerHeartbeats(config *tls.Config) *tls.Config {
 	return config
 }
 
-// hasHeartbeats must be called after the handshake.
+// hasHeartbeats reports whether the finished TLS handshake has agreed on heartbeatProtocol.
 func hasHeartbeats(c net.Conn) bool {
 	secure, ok := c.(*tls.Conn)
 	return ok && secure.ConnectionState().NegotiatedProtocol == heartbeatProtocol
@@ -44,17 +44,17 @@ func sendHeartbeats(ended <-chan struct{}, send func() error) {
 	}
 }
 
-// hears reports whether the connection for messages to a node works.
-func (t *transport) hears(target string) bool {
+// isConnected reports whether the connection for messages to target is working.
+func (t *transport) isConnected(target string) bool {
 	t.mu.Lock()
 	c := t.links[target]
 	t.mu.Unlock()
 	return c != nil && !c.broken() && !c.socket.Silent()
 }
 
-// report logs when a node is lost, and when it is back, which a nil error means.
+// report logs when a node becomes unreachable (err != nil) or reachable again (err == nil).
 func (t *transport) report(target string, err error) {
-	if errors.Is(err, net.ErrClosed) { // by this node
+	if errors.Is(err, net.ErrClosed) { // this node closed the connection
 		return
 	}
 	if err == nil {

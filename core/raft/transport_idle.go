@@ -6,14 +6,14 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// On each tick, the library hands over the heartbeats of idle groups a few at a time. Each batch
-// costs two system calls and wakes the receiver's workers, which often visit every group then.
-// So those that no request waits for are held briefly and sent as one batch. Other messages may
-// overtake them, which Raft allows.
+// On each tick, dragonboat sends the heartbeats of idle groups a few at a time.
+// Each batch costs two system calls and wakes the receiver's workers, which often
+// visit every group then. So heartbeats that no request waits for are held briefly
+// and sent as one batch. Other messages may overtake them, which Raft allows.
 
 const (
-	holdsPerTick = 20   // a message is held for this fraction of Options.RTT
-	maxHeld      = 4096 // messages; further ones are sent at once
+	holdsPerTick = 20   // a message is held for Options.RTT / holdsPerTick
+	maxHeld      = 4096 // most messages held; further ones are sent at once
 )
 
 // canWait reports whether m is a heartbeat or its response, and serves neither a read nor a lease.
@@ -22,7 +22,7 @@ func canWait(m *raftpb.Message) bool {
 		m.Hint == 0 && m.HintHigh == 0 && len(m.Entries) == 0
 }
 
-// hold copies a batch for sendHeld if all of it can wait, and reports whether it did.
+// hold queues a batch for sendHeld if all of its messages can wait, and reports whether it did.
 func (c *connection) hold(batch raftpb.MessageBatch) bool {
 	for i := range batch.Requests {
 		if !canWait(&batch.Requests[i]) {
@@ -59,7 +59,7 @@ func (c *connection) sendHeld(delay time.Duration) {
 		batch, c.held.Requests = c.held, batch.Requests[:0]
 		c.mu.Unlock()
 		if c.send(wireMessages, &batch, batch.SizeUpperLimit()) != nil {
-			return // the library gets the error with its next batch
+			return // the next SendMessageBatch returns the error
 		}
 	}
 }

@@ -18,10 +18,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 )
 
-// GetConnection implements raftio.ITransport. The library has several streams of messages to
-// a node; they share a connection.
+// GetConnection returns a stream of messages to a node. dragonboat opens several
+// streams to each node, which share one connection.
 func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IConnection, error) {
-	if c := t.join(target, nil); c != nil {
+	if c := t.acquireLink(target, nil); c != nil {
 		return stream{t, target, c}, nil
 	}
 	report := func(err error) {
@@ -30,7 +30,7 @@ func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IC
 		}
 	}
 	made, err := t.dial(ctx, target)
-	c := t.join(target, made) // another stream may have connected meanwhile
+	c := t.acquireLink(target, made) // another stream may have connected meanwhile
 	switch {
 	case c == nil:
 		report(err)
@@ -44,9 +44,9 @@ func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IC
 	return stream{t, target, c}, nil
 }
 
-// join returns the connection to a node that works, with one more user. Where there is none
-// it is made; nil when that is nil, too.
-func (t *transport) join(target string, made *connection) *connection {
+// acquireLink returns the working connection to target, and counts the caller as a
+// user. If there is none, it registers and returns made, which may be nil.
+func (t *transport) acquireLink(target string, made *connection) *connection {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.links[target]
@@ -62,16 +62,16 @@ func (t *transport) join(target string, made *connection) *connection {
 	return c
 }
 
-// stream is one of the users of a connection.
+// stream is one of dragonboat's message streams to a node, on a shared connection.
 type stream struct {
 	t      *transport
 	target string
 	c      *connection
 }
 
-// SendMessageBatch implements raftio.IConnection. A batch that another stream is about to
-// write may be lost without an error, which is that of the next one then: the library sends
-// again what is not answered.
+// SendMessageBatch may return before the batch is written, if it is held or another
+// stream is writing. A later call then returns any write error. That is safe
+// because Raft resends unacknowledged messages.
 func (s stream) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if s.c.hold(batch) {
 		return nil
@@ -79,7 +79,6 @@ func (s stream) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return s.c.send(wireMessages, &batch, batch.SizeUpperLimit())
 }
 
-// Close implements raftio.IConnection.
 func (s stream) Close() {
 	s.t.mu.Lock()
 	s.c.users--
@@ -93,7 +92,6 @@ func (s stream) Close() {
 	}
 }
 
-// GetSnapshotConnection implements raftio.ITransport.
 func (t *transport) GetSnapshotConnection(
 	ctx context.Context, target string,
 ) (raftio.ISnapshotConnection, error) {
@@ -101,8 +99,9 @@ func (t *transport) GetSnapshotConnection(
 	if err != nil {
 		return nil, err
 	}
-	// A new connection starts the snapshot again, which only helps if the node can be reached.
-	c.start(func() bool { return !t.hears(target) }, func(error) {})
+	// A new connection restarts the snapshot, which only helps if the node is
+	// reachable. So tolerate silence while the connection for messages is down too.
+	c.start(func() bool { return !t.isConnected(target) }, func(error) {})
 	return snapshotConnection{c}, nil
 }
 
@@ -133,34 +132,36 @@ func (t *transport) dial(ctx context.Context, target string) (*connection, error
 	if c.heartbeats = hasHeartbeats(c.Conn); c.heartbeats {
 		c.timeout = stallTimeout
 	}
-	c.room.L = &c.mu
+	c.written.L = &c.mu
 	c.stop = context.AfterFunc(ctx, func() { _ = socket.Close() }) // interrupts a write
 	return c, nil
 }
 
-// connection sends to one node. Who sends while nobody writes writes for all.
+// connection sends frames to one node. Concurrent senders append to a buffer, and
+// one of them writes it for all; see send.
 type connection struct {
 	net.Conn
-	socket     *nodenet.Conn // below TLS
-	heartbeats bool
-	timeout    time.Duration // for the receiver to take a piece, or the rest of a snapshot
-	ended      chan struct{} // closed when nothing more is read
+	socket     *nodenet.Conn // the TCP connection under TLS
+	heartbeats bool          // both ends have agreed on heartbeatProtocol
+	timeout    time.Duration // for one write, or for the receiver to finish a snapshot
+	ended      chan struct{} // closed when the reading goroutine has ended
 	goroutines sync.WaitGroup
 	stop       func() bool
-	users      int // guarded by the transport's mutex
+	users      int // streams that share it; guarded by transport.mu
 
 	mu      sync.Mutex
-	room    sync.Cond // told when something was written
-	out     []byte    // frames that are to be written
-	spare   []byte    // for the next ones
-	held    raftpb.MessageBatch
-	holding chan struct{} // has a token when held is no longer empty
-	writing bool
-	err     error // of the first read or write that failed
+	written sync.Cond           // broadcast after each write
+	out     []byte              // frames that wait to be written
+	spare   []byte              // an empty buffer that replaces out during a write
+	held    raftpb.MessageBatch // heartbeats that wait for sendHeld
+	holding chan struct{}       // has a token when held is no longer empty
+	writing bool                // a sender is writing out
+	err     error               // the first read or write error
 }
 
-// start exchanges heartbeats until the connection ends. It calls report with nil once the
-// connection works, and then with the reason for its end. See ExpectHeartbeats for excused.
+// start begins to exchange heartbeats, until the connection ends. It calls report with
+// nil once the connection works, and later with the reason for its end. While excused
+// returns true, silence is tolerated for longer; see nodenet.Conn.ExpectHeartbeats.
 func (c *connection) start(excused func() bool, report func(error)) {
 	if c.heartbeats {
 		c.socket.ExpectHeartbeats(excused)
@@ -192,7 +193,7 @@ func (c *connection) close() {
 	c.mu.Lock()
 	c.err = cmp.Or(c.err, net.ErrClosed)
 	c.mu.Unlock()
-	_ = c.socket.Close() // the library sends again what was lost
+	_ = c.socket.Close() // Raft resends any messages that this loses
 	c.goroutines.Wait()
 }
 
@@ -206,22 +207,22 @@ type framePayload interface{ MarshalTo([]byte) (int, error) }
 
 type noPayload struct{}
 
-// MarshalTo implements framePayload.
 func (noPayload) MarshalTo([]byte) (int, error) { return 0, nil }
 
-// send adds a frame, of at most so many bytes, to what is written. It waits while too much
-// is not.
-func (c *connection) send(kind byte, m framePayload, most int) error {
+// send buffers a frame whose payload has at most maxBytes, after waiting for space.
+// If another sender is writing, that one also writes this frame. Otherwise send
+// writes until the buffer is empty.
+func (c *connection) send(kind byte, m framePayload, maxBytes int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.writing && c.err == nil && len(c.out) > keptBuffer {
-		c.room.Wait()
+	for c.writing && c.err == nil && len(c.out) > bufferBytes {
+		c.written.Wait()
 	}
 	if c.err != nil {
 		return c.err
 	}
 	begin := len(c.out)
-	c.out = slices.Grow(c.out, wireHeader+most)
+	c.out = slices.Grow(c.out, wireHeader+maxBytes)
 	n, err := m.MarshalTo(c.out[begin+wireHeader : cap(c.out)])
 	if err != nil {
 		return err
@@ -234,17 +235,17 @@ func (c *connection) send(kind byte, m framePayload, most int) error {
 	}
 	c.writing = true
 	c.mu.Unlock()
-	runtime.Gosched() // others who are about to send do so before the write
+	runtime.Gosched() // let other senders add their frames to this write
 	c.mu.Lock()
 	for len(c.out) > 0 && c.err == nil {
 		c.flush()
 	}
 	c.writing = false
-	c.room.Broadcast()
+	c.written.Broadcast()
 	return c.err
 }
 
-// flush writes what there is, without the lock.
+// flush writes the buffered frames. The caller holds c.mu, which is released during the write.
 func (c *connection) flush() {
 	buf := c.out
 	c.out, c.spare = c.spare[:0], nil
@@ -252,13 +253,13 @@ func (c *connection) flush() {
 	err := c.write(buf)
 	c.mu.Lock()
 	c.err = cmp.Or(c.err, err)
-	if cap(buf) <= 2*keptBuffer {
+	if cap(buf) <= 2*bufferBytes {
 		c.spare = buf
 	}
-	c.room.Broadcast()
+	c.written.Broadcast()
 }
 
-// write writes all of a buffer as long as it gets on.
+// write writes buf in pieces, each with its own deadline, so only a stall times out.
 func (c *connection) write(buf []byte) error {
 	for piece := range slices.Chunk(buf, writePiece) {
 		if err := c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
@@ -271,15 +272,13 @@ func (c *connection) write(buf []byte) error {
 	return nil
 }
 
-// snapshotConnection sends one snapshot.
 type snapshotConnection struct{ *connection }
 
-// SendChunk implements raftio.ISnapshotConnection.
 func (c snapshotConnection) SendChunk(chunk raftpb.Chunk) error {
 	return c.send(wireChunk, &chunk, chunk.Size())
 }
 
-// Close implements raftio.ISnapshotConnection. It waits until the other end has taken all.
+// Close waits until the receiver has read the whole snapshot, and closes the connection.
 func (c snapshotConnection) Close() {
 	if c.sendEnd() == nil && c.SetReadDeadline(time.Now().Add(c.timeout)) == nil {
 		<-c.ended
@@ -287,7 +286,8 @@ func (c snapshotConnection) Close() {
 	c.close()
 }
 
-// sendEnd prefers a frame, because TLS gives up on its own end after 5 s behind a full buffer.
+// sendEnd signals the end of the snapshot. It prefers a wireEnd frame, because
+// TLS's CloseWrite times out after 5 s if the socket's buffer is full.
 func (c snapshotConnection) sendEnd() error {
 	if c.heartbeats {
 		return c.send(wireEnd, noPayload{}, 0)

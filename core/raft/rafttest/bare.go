@@ -1,4 +1,4 @@
-// Package rafttest has the Raft library alone, which the log of a cluster is compared with.
+// Package rafttest runs dragonboat without KalamDB, as a baseline for benchmarks of the Raft log.
 package rafttest
 
 import (
@@ -28,21 +28,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Bare is a node of the library over state machines that keep nothing. It prints a line when
-// all groups have a leader, waits for one, proposes for a time, prints how many proposals
-// were answered, and ends with its input.
+// Bare is a dragonboat node whose state machines store nothing.
 type Bare struct {
 	Node    ident.NodeID
-	Members map[ident.NodeID]string // with the address of each
-	Secret  string                  // that certificates are made of
+	Members map[ident.NodeID]string // the address of each node
+	Secret  string                  // seed of the TLS key, the same on all nodes
 	Dir     string
 	Groups  int
-	Clients []ident.ShardID // the group that each one proposes to, from 0
-	Bytes   int             // of a proposal
+	Clients []ident.ShardID // for each concurrent client, the group that it proposes to, from 0
+	Bytes   int             // size of a proposal
 	For     time.Duration
 }
 
-// Run reads and writes as Bare says.
+// Run starts the node, prints "ready" once all groups have a leader, and waits for
+// a line of input. It then proposes for n.For, prints the number of committed
+// proposals, and returns when the input ends.
 func (n *Bare) Run(in io.Reader, out io.Writer) error {
 	host, err := n.start()
 	if err != nil {
@@ -75,12 +75,12 @@ func (n *Bare) Run(in io.Reader, out io.Writer) error {
 	if _, err := fmt.Fprintln(out, done.Load()); err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, input) // ends when all have counted
+	_, err = io.Copy(io.Discard, input) // keep serving until the other nodes have finished
 	return err
 }
 
-// start starts the library as a server does: with its own store for the log, which all
-// groups share, mutual TLS, and as many workers as there are processors.
+// start starts dragonboat with a server's settings: one log store for all groups,
+// mutual TLS, and the same numbers of workers.
 func (n *Bare) start() (*dragonboat.NodeHost, error) {
 	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (n *Bare) start() (*dragonboat.NodeHost, error) {
 	}
 	for g := range uint64(n.Groups) {
 		err := host.StartOnDiskReplica(members, false,
-			func(uint64, uint64) statemachine.IOnDiskStateMachine { return nothing{} },
+			func(uint64, uint64) statemachine.IOnDiskStateMachine { return noopMachine{} },
 			config.Config{ReplicaID: uint64(n.Node), ShardID: g + 1, CheckQuorum: true, PreVote: true,
 				ElectionRTT: 8, HeartbeatRTT: 1})
 		if err != nil {
@@ -118,7 +118,8 @@ func (n *Bare) start() (*dragonboat.NodeHost, error) {
 	return host, nil
 }
 
-// certificate writes one that signs itself, the same for all nodes, and returns its files.
+// certificate writes a self-signed certificate and its key, which are the same on
+// all nodes, and returns their paths.
 func (n *Bare) certificate() (certFile, keyFile string, err error) {
 	seed := sha256.Sum256([]byte(n.Secret))
 	key := ed25519.NewKeyFromSeed(seed[:])
@@ -141,7 +142,7 @@ func (n *Bare) certificate() (certFile, keyFile string, err error) {
 		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600))
 }
 
-// propose proposes until it is answered. The error is that the time is over.
+// propose retries one proposal until it commits. It fails only once end has passed.
 func (n *Bare) propose(host *dragonboat.NodeHost, g ident.ShardID, end time.Time) error {
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
@@ -154,21 +155,20 @@ func (n *Bare) propose(host *dragonboat.NodeHost, g ident.ShardID, end time.Time
 	}
 }
 
-// nothing is a state machine that keeps nothing.
-type nothing struct{}
+type noopMachine struct{}
 
-func (nothing) Open(<-chan struct{}) (uint64, error) { return 0, nil }
+func (noopMachine) Open(<-chan struct{}) (uint64, error) { return 0, nil }
 
-func (nothing) Update(list []statemachine.Entry) ([]statemachine.Entry, error) { return list, nil }
+func (noopMachine) Update(list []statemachine.Entry) ([]statemachine.Entry, error) { return list, nil }
 
-func (nothing) Lookup(any) (any, error) { return nil, nil }
+func (noopMachine) Lookup(any) (any, error) { return nil, nil }
 
-func (nothing) Sync() error { return nil }
+func (noopMachine) Sync() error { return nil }
 
-func (nothing) PrepareSnapshot() (any, error) { return nil, nil }
+func (noopMachine) PrepareSnapshot() (any, error) { return nil, nil }
 
-func (nothing) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return nil }
+func (noopMachine) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return nil }
 
-func (nothing) RecoverFromSnapshot(io.Reader, <-chan struct{}) error { return nil }
+func (noopMachine) RecoverFromSnapshot(io.Reader, <-chan struct{}) error { return nil }
 
-func (nothing) Close() error { return nil }
+func (noopMachine) Close() error { return nil }

@@ -13,9 +13,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// Cut removes from the log of this node's replica of a shard what is applied, but for
-// the last keep entries: a replica that lacks more than these gets all of the shard.
-// Without being asked this is done when the log has grown enough; see Options.
+// Cut truncates the log of this node's replica of a shard. It removes the applied
+// entries except the last keep; a replica that lags by more then needs a snapshot.
+// Logs are also truncated automatically; see Options.SnapshotEntries.
 func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cut, error) {
 	g := r.group(s)
 	if g == nil || !g.held.Load() {
@@ -33,7 +33,7 @@ func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cu
 		OverrideCompactionOverhead: true, CompactionOverhead: keep,
 	})
 	switch {
-	case errors.Is(err, dragonboat.ErrRejected): // nothing was applied since the last time
+	case errors.Is(err, dragonboat.ErrRejected): // nothing was applied since the last snapshot
 		return replica.Cut{Index: g.applied.Load()}, nil
 	case errors.Is(err, dragonboat.ErrShardNotFound):
 		return replica.Cut{}, replica.NotHere(s)
@@ -50,8 +50,39 @@ func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cu
 	return c, nil
 }
 
-// beginCut waits for any cut in progress, since the library takes one snapshot at a time, and then
-// sets g.cutting. The caller must clear it.
+// cutLog truncates the log in the background once it has grown enough, by
+// requesting a snapshot. Half of the entries stay, so that a replica that was
+// briefly offline can catch up without a snapshot.
+func (g *group) cutLog() {
+	entries, size := g.count.Load(), g.size.Load()
+	if entries < g.r.opts.SnapshotEntries && size < g.r.opts.SnapshotBytes {
+		return
+	}
+	if g.keepsLog() || !g.cutting.CompareAndSwap(false, true) {
+		return
+	}
+	begun := g.r.goUnlessClosed(func() {
+		defer g.cutting.Store(false)
+		rs, err := g.r.host.RequestSnapshot(raftShard(g.shard), dragonboat.SnapshotOption{
+			OverrideCompactionOverhead: true, CompactionOverhead: entries / 2,
+		}, g.r.opts.Timeout)
+		if err != nil {
+			return // the next applied entry tries again
+		}
+		select {
+		case <-rs.AppliedC():
+			g.count.Add(-entries)
+			g.size.Add(-size)
+		case <-g.r.closing:
+		}
+	})
+	if !begun {
+		g.cutting.Store(false)
+	}
+}
+
+// beginCut waits for any truncation in progress, since dragonboat takes one
+// snapshot at a time, and then sets g.cutting. The caller must clear it.
 func (g *group) beginCut(ctx context.Context) error {
 	for !g.cutting.CompareAndSwap(false, true) {
 		if err := retry.Sleep(ctx, 10*time.Millisecond); err != nil {
@@ -61,14 +92,16 @@ func (g *group) beginCut(ctx context.Context) error {
 	return nil
 }
 
-// A replica that gets a snapshot then needs all entries since its start. If these were cut, it
-// would need the next snapshot, and might never catch up with a busy shard.
+// A replica that receives a snapshot then needs all entries written since the
+// snapshot began. If those were truncated, it would need another snapshot, and
+// might never catch up with a busy shard. So automatic truncation is postponed.
 const (
-	keepLogTicks = 100 // in units of Options.RTT, beyond the time that the snapshot took
-	keepLogLimit = 16  // times Options.SnapshotBytes, at which the log is cut anyway
+	keepLogTicks = 100 // delay after a snapshot, in Options.RTT, on top of its duration
+	keepLogLimit = 16  // multiple of Options.SnapshotBytes that forces a truncation
 )
 
-// keepLog postpones automatic cuts until some time after the returned function is called.
+// keepLog postpones automatic truncation while a snapshot is being sent, and for
+// some time after the caller has called sent.
 func (g *group) keepLog() (sent func()) {
 	began := time.Now()
 	g.sending.Add(1)

@@ -2,7 +2,7 @@ package raft
 
 import (
 	"bytes"
-	"crypto/md5" // the library's own check of its label, against damage only
+	"crypto/md5" // dragonboat's checksum of its label file; not for security
 	"errors"
 	"io/fs"
 	"os"
@@ -14,19 +14,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
 )
 
-// The library keeps its files in a folder with the name of the machine and refuses
-// them under another name. A container has a new name with each start, and a node is
-// told apart by its number and address, so the log follows the name.
+// dragonboat stores its files in a folder named after the host, and refuses to open
+// them under another host name. A container gets a new host name at each start, and
+// we identify a node by its number and address, so we rename the folder.
 
-// raftLabel is the file that says whose log a folder is: 8 bytes of a checksum and a
-// protobuf message.
+// raftLabel is the file in which dragonboat records the log's host name. It holds a
+// checksum of labelSum bytes, followed by a protobuf message.
 const (
 	raftLabel = "dragonboat.ds"
 	labelSum  = 8
 )
 
-// renameHost makes the log in dir the one of the machine called host. A folder without
-// a log is left alone.
+// renameHost changes the host name of the Raft log in dir. It does nothing if dir has no log.
 func renameHost(dir, host string) error {
 	path := filepath.Join(dir, raftLabel)
 	raw, err := os.ReadFile(path)
@@ -48,7 +47,7 @@ func renameHost(dir, host string) error {
 	old, now := filepath.Join(dir, label.Hostname), filepath.Join(dir, host)
 	err = os.Rename(old, now)
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat(now) // it was renamed before, and the label was not written
+		_, err = os.Stat(now) // an earlier attempt may have crashed after the rename
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "rename the Raft log directory")

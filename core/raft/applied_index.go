@@ -7,12 +7,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// keyIndex is in a shard's partition, beside what package apply keeps there: -> index
-// of the Raft log that is applied, 8 bytes. See docs/format/shard.md.
+// keyIndex is the key, in a shard's partition, of the last applied Raft index (8
+// bytes). See docs/format/shard.md.
 const keyIndex = "x"
 
-// appliedIndex reads the index of the Raft log that a shard has applied, and
-// whether any log has ever been applied to it.
+// appliedIndex reads the last Raft index that a shard has applied. found is false
+// if the shard has never applied a Raft entry.
 func appliedIndex(v *store.View, p store.Partition) (index uint64, found bool, err error) {
 	val, found, err := v.Get(p, []byte(keyIndex))
 	if err != nil || !found {

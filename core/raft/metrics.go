@@ -1,19 +1,16 @@
 package raft
 
 import (
-	"context"
 	"sync/atomic"
 
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// Figures returns the figures of a shard's group.
+// Figures returns the metrics of a shard's Raft group, or zero for an unknown shard.
 func (r *Log) Figures(s ident.ShardID) (f replica.GroupFigures) {
 	g := r.group(s)
 	if g == nil {
@@ -33,11 +30,12 @@ func (r *Log) Figures(s ident.ShardID) (f replica.GroupFigures) {
 	return f
 }
 
-// Follows returns the shards in which this node has a vote and that it does not lead: it is to have
-// what the leader has. It may know of no leader, since heartbeats wait behind rows on a slow link.
+// Follows returns the shards in which this node is a voting follower, and so is
+// expected to keep up with the leader. That includes shards without a known leader,
+// because on a slow link heartbeats queue up after rows.
 func (r *Log) Follows() (list []ident.ShardID) {
-	r.using.RLock()
-	defer r.using.RUnlock()
+	r.closeMu.RLock()
+	defer r.closeMu.RUnlock()
 	if r.closed {
 		return nil
 	}
@@ -50,11 +48,11 @@ func (r *Log) Follows() (list []ident.ShardID) {
 	return list
 }
 
-// logRange returns the indexes of the first and the last entry that the log has; the
-// last is the smaller one when it has none.
+// logRange returns the indexes of the first and last entry in the replica's log. If
+// the log is empty or unavailable, last < first.
 func (g *group) logRange() (first, last uint64) {
-	g.r.using.RLock()
-	defer g.r.using.RUnlock()
+	g.r.closeMu.RLock()
+	defer g.r.closeMu.RUnlock()
 	if g.r.closed {
 		return 1, 0
 	}
@@ -65,10 +63,10 @@ func (g *group) logRange() (first, last uint64) {
 	return log.GetRange()
 }
 
-// totals count from the start of the node on.
+// totals are the counters of replica.Totals, since the node started.
 type totals struct{ proposals, noQuorum, sent, installed atomic.Int64 }
 
-// Totals returns the figures of all groups.
+// Totals returns the metrics summed over all groups.
 func (r *Log) Totals() replica.Totals {
 	t := replica.Totals{
 		Proposals: r.totals.proposals.Load(), NoQuorum: r.totals.noQuorum.Load(),
@@ -90,23 +88,9 @@ func (r *Log) Totals() replica.Totals {
 	return t
 }
 
-// noted counts a refusal for want of a majority.
-func (t *totals) noted(err error) error {
+func (t *totals) countNoQuorum(err error) error {
 	if fault.Is(err, fault.NoQuorum) {
 		t.noQuorum.Add(1)
 	}
 	return err
-}
-
-// Propose implements replica.Log. Where a command was given to the group and no answer came
-// within Options.Timeout, it fails with a NO_QUORUM that says so.
-func (r *Log) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
-	r.totals.proposals.Add(1)
-	out, err := r.propose(ctx, c)
-	return out, r.totals.noted(err)
-}
-
-// Barrier implements replica.Log by a lease, or else by ReadIndex.
-func (r *Log) Barrier(ctx context.Context, shards ...ident.ShardID) error {
-	return r.totals.noted(r.barrier(ctx, shards))
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 )
 
-// The library stores the Raft log in an older Pebble, which takes any damage in its newest
-// write-ahead log for the end. The node would forget entries and votes; see internal/records/wal.
+// dragonboat stores the Raft log in an older Pebble, which treats any damage in its
+// newest write-ahead log as the end of that file. The node would silently forget
+// entries and votes. So we record how much of each write-ahead log is synced, and
+// check that part at the next start; see internal/records/wal.
 
-// newCheckedHost starts the library unless a write-ahead log in its directory is damaged.
 func newCheckedHost(c config.NodeHostConfig) (*dragonboat.NodeHost, error) {
 	err := filepath.WalkDir(c.NodeHostDir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.Name() != wal.MarkFile {
@@ -46,7 +47,6 @@ func newCheckedHost(c config.NodeHostConfig) (*dragonboat.NodeHost, error) {
 // markedFiles is a file system whose write-ahead logs record how much of them is synced.
 type markedFiles struct{ vfs.FS }
 
-// Create implements vfs.FS.
 func (m markedFiles) Create(name string) (vfs.File, error) {
 	f, err := m.FS.Create(name)
 	if err != nil {
@@ -55,7 +55,6 @@ func (m markedFiles) Create(name string) (vfs.File, error) {
 	return markLog(name, f)
 }
 
-// ReuseForWrite implements vfs.FS.
 func (m markedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 	f, err := m.FS.ReuseForWrite(old, name)
 	if err != nil {
@@ -74,13 +73,14 @@ func markLog(name string, f vfs.File) (vfs.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	// markedLog hides the descriptor, with which Pebble would bypass Sync. This wrapper makes the
-	// calls to fdatasync and fallocate that Pebble then can't.
+	// markedLog hides the file descriptor, with which Pebble would bypass Sync. Pebble
+	// then can't call fdatasync and fallocate, so NewSyncingFile does it instead.
 	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{PreallocateSize: writeBufferBytes * 11 / 10})
 	return &markedLog{File: f, marks: marks, marker: wal.Marker{File: marks, Log: number}}, nil
 }
 
-// markedLog is a write-ahead log, which one goroutine at a time writes from its start.
+// markedLog is a write-ahead log that records its length in wal.MarkFile after each
+// sync. It is written sequentially from offset 0, by one goroutine at a time.
 type markedLog struct {
 	vfs.File
 	marks   *os.File
@@ -88,14 +88,12 @@ type markedLog struct {
 	written int64
 }
 
-// Write implements vfs.File.
 func (f *markedLog) Write(p []byte) (int, error) {
 	n, err := f.File.Write(p)
 	f.written += int64(n)
 	return n, err
 }
 
-// Sync implements vfs.File.
 func (f *markedLog) Sync() error {
 	err := f.File.Sync()
 	if err == nil {
@@ -104,5 +102,4 @@ func (f *markedLog) Sync() error {
 	return err
 }
 
-// Close implements vfs.File.
 func (f *markedLog) Close() error { return errors.Join(f.File.Close(), f.marks.Close()) }

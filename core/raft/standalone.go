@@ -18,54 +18,48 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// How a node goes on without the others when they are lost for good. What it has of the log
-// may be acknowledged without this node having heard so. It has all of that applied by
-// leading its groups once more, with the votes of the others given by a stand-in
-// (Options.Alone). Then it forgets that there was a log.
+// This file turns a node into a standalone server after the other nodes are
+// permanently lost. The end of the node's log may have been committed and acknowledged
+// to clients without this node learning of it. To apply those entries, the node leads
+// its groups once more, while a stand-in transport votes for the lost nodes
+// (Options.Alone, Log.Finish). Forget then removes the Raft state from the store.
 
-// standInFactory has the library talk to nobody but a stand-in for all other nodes.
 type standInFactory struct{ wireFactory }
 
-// Create implements config.TransportFactory.
 func (standInFactory) Create(
 	_ config.NodeHostConfig, messages raftio.MessageHandler, _ raftio.ChunkHandler,
 ) raftio.ITransport {
 	return standIn{messages}
 }
 
-// standIn says yes to all that a leader or a candidate asks.
+// standIn is a transport that sends nothing, and responds in place of all other
+// nodes. It grants every vote and acknowledges every entry and heartbeat.
 type standIn struct{ messages raftio.MessageHandler }
 
-// Name implements raftio.ITransport.
 func (standIn) Name() string { return "kalamdb alone" }
 
-// Start implements raftio.ITransport.
 func (standIn) Start() error { return nil }
 
-// Close implements raftio.ITransport.
 func (standIn) Close() error { return nil }
 
-// GetConnection implements raftio.ITransport.
 func (s standIn) GetConnection(context.Context, string) (raftio.IConnection, error) {
 	return standInConnection{s}, nil
 }
 
-// GetSnapshotConnection implements raftio.ITransport. Nobody asks the stand-in for a snapshot:
-// it has taken every entry.
+// GetSnapshotConnection always fails. The stand-in acknowledges every entry, so it
+// never needs a snapshot.
 func (standIn) GetSnapshotConnection(context.Context, string) (raftio.ISnapshotConnection, error) {
 	return nil, fault.New(fault.Unsupported, "there is no other node")
 }
 
 type standInConnection struct{ standIn }
 
-// Close implements raftio.IConnection.
 func (standInConnection) Close() {}
 
-// SendMessageBatch implements raftio.IConnection.
 func (c standInConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	answers := raftpb.MessageBatch{DeploymentId: batch.DeploymentId, BinVer: batch.BinVer}
 	for i := range batch.Requests {
-		if answer, ok := agree(&batch.Requests[i]); ok {
+		if answer, ok := approvingResponse(&batch.Requests[i]); ok {
 			answers.Requests = append(answers.Requests, answer)
 		}
 	}
@@ -75,8 +69,9 @@ func (c standInConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return nil
 }
 
-// agree returns the answer to a message that wants one.
-func agree(m *raftpb.Message) (answer raftpb.Message, ok bool) {
+// approvingResponse returns the response of a follower that accepts m. ok is false
+// if m needs no response.
+func approvingResponse(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 	answer = raftpb.Message{From: m.To, To: m.From, ShardID: m.ShardID, Term: m.Term}
 	switch m.Type {
 	case raftpb.RequestPreVote:
@@ -93,14 +88,16 @@ func agree(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 	return answer, true
 }
 
-// Finish returns once this node has applied all that its log has, and transactions over
-// several shards are ended. The log is one that was opened with Options.Alone. It returns
-// the shards that stay as they are, behind what was acknowledged or empty: this node has no
-// replica of them that had a vote, or that Options.Groups lists as complete.
-func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
-	var whole []ident.ShardID
+// Finish waits until this node has applied its whole log, and all cross-shard
+// transactions are resolved. The Log must have been opened with Options.Alone.
+//
+// It returns the shards that it could not bring up to date, which may be empty or
+// lack acknowledged writes. Of those, this node has neither a voting replica nor
+// one that Options.Groups lists as complete.
+func (r *Log) Finish(ctx context.Context) (incomplete []ident.ShardID, err error) {
+	var complete []ident.ShardID
 	for _, g := range r.allGroups() {
-		votes, err := g.votes()
+		votes, err := g.hasVote()
 		if err == nil && !votes && r.opts.Groups[g.shard] != nil {
 			votes, err = g.promoteAlone()
 		}
@@ -108,22 +105,22 @@ func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 		case err != nil:
 			return nil, fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
 		case votes:
-			whole = append(whole, g.shard)
+			complete = append(complete, g.shard)
 		default:
-			without = append(without, g.shard)
+			incomplete = append(incomplete, g.shard)
 		}
 	}
 	for {
-		err := r.Barrier(ctx, whole...)
+		err := r.Barrier(ctx, complete...)
 		if err == nil {
-			err = r.several.Recover(ctx)
+			err = r.coordinator.Recover(ctx)
 		}
 		if err != nil && !fault.Is(err, fault.NoQuorum) {
 			return nil, err
 		}
-		standing, bad := r.standing(whole)
-		if bad != nil || err == nil && !standing {
-			return without, bad
+		unresolved, bad := r.hasIntents(complete)
+		if bad != nil || err == nil && !unresolved {
+			return incomplete, bad
 		}
 		if retry.Sleep(ctx, retryPause) != nil {
 			return nil, fault.New(fault.StatementTimeout, "timed out while applying the Raft "+
@@ -132,8 +129,9 @@ func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 	}
 }
 
-// promoteAlone has the stand-in act as a last leader, which commits the replica's whole log and
-// gives it a vote. It reports false if the replica has been removed, or has only just rejoined.
+// promoteAlone gives a non-voting replica a vote, by a message from a fictitious
+// leader that also commits the replica's whole log. It reports false if the replica
+// has been removed, or has just rejoined and its new log is still behind its data.
 func (g *group) promoteAlone() (bool, error) {
 	r, id := g.r, g.replica.Load()
 	log, err := r.host.GetLogReader(raftShard(g.shard))
@@ -156,7 +154,7 @@ func (g *group) promoteAlone() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	const noNode = 1 << 16 // a replica of node 0
+	const noNode = 1 << 16 // a replica id of node 0, which does not exist
 	term := state.Term + 1
 	r.deliverLocally(raftpb.Message{
 		Type: raftpb.Replicate, ShardID: raftShard(g.shard), From: noNode, To: id, Term: term,
@@ -166,29 +164,30 @@ func (g *group) promoteAlone() (bool, error) {
 	return true, nil
 }
 
-// entriesAtOnce bounds, in bytes, how much of a log votes reads at a time.
-const entriesAtOnce = 16 << 20
+// logReadBytes bounds how much of the log hasVote reads at a time.
+const logReadBytes = 16 << 20
 
-// votes reports whether this node's replica has a vote. The library's list of members lacks the
-// committed changes for a while after a start, so until it has a later one, they are read here.
-func (g *group) votes() (votes bool, err error) {
+// hasVote reports whether this node's replica is a voting member. For a while after
+// a start, dragonboat's member list lacks committed membership changes. Until the
+// list shows a change made since the start, hasVote reads the changes from the log.
+func (g *group) hasVote() (votes bool, err error) {
 	id := g.replica.Load()
 	if id == 0 || g.founded.Load() {
 		return id != 0, nil
 	}
 	log, err := g.r.host.GetLogReader(raftShard(g.shard))
-	if errors.Is(err, dragonboat.ErrLogDBNotCreatedOrClosed) { // it has stopped: it was removed
+	if errors.Is(err, dragonboat.ErrLogDBNotCreatedOrClosed) { // the replica was removed
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	state, atSnapshot := log.NodeState() // state is that of the replica's start
+	state, atSnapshot := log.NodeState() // state is as of the replica's start
 	if info := g.info(); info.ConfigChangeIndex > state.Commit {
 		return info.Replicas[id] != "", nil
 	}
 	_, votes = atSnapshot.Addresses[id]
 	for next, _ := log.GetRange(); next <= state.Commit; {
-		entries, err := log.Entries(next, state.Commit+1, entriesAtOnce)
+		entries, err := log.Entries(next, state.Commit+1, logReadBytes)
 		if err != nil {
 			return false, err
 		}
@@ -208,8 +207,9 @@ func (g *group) votes() (votes bool, err error) {
 	return votes, nil
 }
 
-// standing reports whether a part of a transaction over several shards is in the middle.
-func (r *Log) standing(shards []ident.ShardID) (bool, error) {
+// hasIntents reports whether any of the shards has an intent, that is, an
+// unresolved part of a cross-shard transaction.
+func (r *Log) hasIntents(shards []ident.ShardID) (bool, error) {
 	v := r.db.View()
 	defer v.Release()
 	for _, s := range shards {
@@ -220,8 +220,8 @@ func (r *Log) standing(shards []ident.ShardID) (bool, error) {
 	return false, nil
 }
 
-// Forget removes from a store what it knows of a Raft log that is there no more, so that it
-// is one of a server alone. It may be called again. The machine is not used afterwards.
+// Forget removes the Raft state from a store whose Raft log has been discarded, so that a
+// standalone server can open the store. It is idempotent. The caller must not use m afterwards.
 func Forget(db *store.DB, m *apply.Machine) error {
 	var b store.Batch
 	for s := ident.SystemShard; s <= m.LastShard(); s++ {
