@@ -13,18 +13,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Audience is who hears of a batch that has become visible: those who wait for a
-// seq, and live queries. One goroutine of a log tells it.
+// Audience notifies those who depend on a log's committed batches: callers of Await
+// and Changes, and live queries. For each batch, the log calls Hear before the
+// commit and Tell after it, from one goroutine at a time.
 type Audience struct {
 	db      *store.DB
 	publish func(ident.ShardID, clock.Seq, []live.Change)
 	news    News
 	counts  []changeCount   // by shard
-	changed shardChanges    // used by who tells only
-	cuts    []ident.ShardID // likewise
+	changed shardChanges    // row changes collected for the next Tell
+	cuts    []ident.ShardID // shards that a split has taken owners from, for the next Tell
 }
 
-// NewAudience returns the audience of a store's log. publish must not block.
+// NewAudience returns an Audience for the log of db. It passes the changes of each
+// batch to publish, which must not block.
 func NewAudience(
 	db *store.DB, publish func(ident.ShardID, clock.Seq, []live.Change),
 ) *Audience {
@@ -34,10 +36,10 @@ func NewAudience(
 	}
 }
 
-// News tells those who wait that something has happened. The zero value is ready.
+// News broadcasts an event to the goroutines that wait for it. The zero value is ready to use.
 type News struct {
 	mu   sync.Mutex
-	next chan struct{} // closed by the next Tell; nil when nobody waits
+	next chan struct{} // closed by the next Tell; nil if there are no waiters
 }
 
 // Wait returns a channel that the next Tell closes.
@@ -50,7 +52,7 @@ func (n *News) Wait() <-chan struct{} {
 	return n.next
 }
 
-// Tell lets go of all who wait.
+// Tell wakes all current waiters.
 func (n *News) Tell() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -60,11 +62,11 @@ func (n *News) Tell() {
 	}
 }
 
-// Changes is that of Log.
+// Changes implements Log.Changes.
 func (a *Audience) Changes(s ident.ShardID) uint64 { return a.counts[s].load(a.db, s) }
 
-// Await is that of Log, over the Machine that applies the commands. It also ends when
-// closing is closed.
+// Await implements Log.Await for a log that applies commands with m. It returns
+// ErrClosing if closing is closed first.
 func (a *Audience) Await(
 	ctx context.Context, m *apply.Machine, s ident.ShardID, seq clock.Seq, closing <-chan struct{},
 ) error {
@@ -90,7 +92,7 @@ func (a *Audience) Await(
 	}
 }
 
-// shardChanges gathers what a batch changed, by shard in the batch's order.
+// shardChanges groups a batch's row changes by shard, in the order of the batch.
 type shardChanges struct {
 	list []shardChange
 	at   map[ident.ShardID]int // index into list
@@ -129,7 +131,8 @@ func (a *Audience) Hear(cs []*command.Command, outs []apply.Outcome) {
 	a.collect(cs, outs)
 }
 
-// announce is the part of Hear that precedes the commit. It may run during an earlier batch's Tell.
+// announce is the half of Hear that must precede the commit; see changeCount. It
+// may run concurrently with an earlier batch's Tell.
 func (a *Audience) announce(cs []*command.Command, outs []apply.Outcome) {
 	for i := range outs {
 		if len(outs[i].Changes) > 0 {
@@ -140,7 +143,7 @@ func (a *Audience) announce(cs []*command.Command, outs []apply.Outcome) {
 
 func (a *Audience) collect(cs []*command.Command, outs []apply.Outcome) {
 	for i, out := range outs {
-		if out.Cut { // it has a batch of its own
+		if out.Cut { // a split's cut is alone in its batch
 			a.cuts = append(a.cuts, cs[i].Shard)
 		}
 		if len(out.Changes) > 0 {
@@ -149,14 +152,16 @@ func (a *Audience) collect(cs []*command.Command, outs []apply.Outcome) {
 	}
 }
 
-// Replaced is told that all of a shard has become another.
+// Replaced reports that all data of a shard was replaced, as by a snapshot. It
+// advances the shard's Changes counter, and wakes the callers of Await.
 func (a *Audience) Replaced(s ident.ShardID) {
 	a.counts[s].reset()
 	a.news.Tell()
 }
 
-// Tell reports the collected changes by shard, after the batch has become visible. A shard that has
-// given owners away is first published without any change.
+// Tell wakes the callers of Await, and publishes the collected changes by shard.
+// Call it once the batch is visible. A shard that a split has taken owners from is
+// first published with seq 0 and no changes.
 func (a *Audience) Tell() {
 	defer a.changed.reset()
 	a.news.Tell()

@@ -11,17 +11,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// changeCount is Log.Changes for one shard.
+// changeCount implements Log.Changes for one shard.
 //
-// The store publishes a batch before the log can count it. In between, a request could find a row
-// in a view, and then miss it in a cache that the count validates. Counting before the commit would
-// be wrong too: the cache would store the old row under the new count. So the log announces a batch
-// before it commits, and until the batch is counted, a reader checks whether it is visible.
+// The store makes a batch visible before the log can count it. In between, a
+// request could find a row in a view, and then miss it in a cache that the count
+// validates. Counting before the commit would be wrong too: the cache would store
+// the old row under the new count. So the log announces a batch before it commits,
+// and until the batch is counted, a reader checks whether it is visible.
 type changeCount struct {
 	count     atomic.Uint64
-	announced atomic.Int64               // the seq of the last change that was staged
+	announced atomic.Int64               // seq of the last change added to a batch
 	counted   atomic.Int64               // the seq up to which count includes all changes
-	checked   atomic.Pointer[store.View] // a view whose changes are counted; only compared
+	checked   atomic.Pointer[store.View] // last view that load checked; never dereferenced
 	mu        sync.Mutex                 // held to change counted
 }
 
@@ -34,7 +35,7 @@ func (c *changeCount) load(db *store.DB, s ident.ShardID) uint64 {
 	if part, ok := db.Partition(keyspace.Shard(s)); ok && c.checked.Load() != v {
 		applied, err := apply.AppliedSeq(v, part)
 		if err != nil {
-			return c.count.Add(1) // the caller then reads the store, and reports its errors
+			return c.count.Add(1) // invalidates caches, so the caller's own read reports the error
 		}
 		c.advance(applied)
 		c.checked.Store(v)
@@ -42,7 +43,7 @@ func (c *changeCount) load(db *store.DB, s ident.ShardID) uint64 {
 	return c.count.Load()
 }
 
-// announce is called before the change at seq can become visible.
+// announce records that a change at seq is about to be committed.
 func (c *changeCount) announce(seq clock.Seq) { c.announced.Store(int64(seq)) }
 
 // advance counts the visible changes up to seq, unless they are counted already.
@@ -55,7 +56,8 @@ func (c *changeCount) advance(seq clock.Seq) {
 	}
 }
 
-// reset counts the replacement of the whole shard, whose seqs may now be lower.
+// reset advances the count after all data of the shard was replaced. It forgets the
+// recorded seqs, because the new data's may be lower.
 func (c *changeCount) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

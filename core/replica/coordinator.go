@@ -17,12 +17,17 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Coordinator commits commands of several shards together or not at all, on a log
-// that can't do it by itself: it prepares each, has the system shard decide, and
-// resolves each; see core/apply for the steps. It may die between any two of them:
-// what it leaves is finished by Recover, here or on another node.
+// Coordinator commits commands on several shards atomically, by two-phase commit,
+// for a log whose shards are independent Raft groups:
 //
-// Coordinator is safe for concurrent use. It keeps no goroutine beyond its calls.
+//  1. Prepare: each shard checks its command and stores it as an intent, which locks its rows.
+//  2. Decide: the system shard records the decision. This is the commit point.
+//  3. Resolve: each shard applies or discards its intent.
+//
+// The coordinator may crash between any two steps. Recover, on this or another node,
+// then finishes the transaction. See core/apply for the shards' side of each step.
+//
+// Coordinator is safe for concurrent use. No goroutine outlives its calls.
 type Coordinator struct {
 	db      *store.DB
 	machine *apply.Machine
@@ -31,34 +36,34 @@ type Coordinator struct {
 	remote  Remote // nil without other nodes
 
 	mu       sync.Mutex
-	resolved []command.Tx // whose decisions may go; told with the next decision
+	resolved []command.Tx // fully resolved; the next Decide deletes their decision records
 
-	standing standing // used by Recover
+	ages recordAges // only Recover uses it
 }
 
-// NewCoordinator returns a Coordinator that proposes to log, one command at a time,
-// and recovers what stands in db, the store of m.
+// NewCoordinator returns a Coordinator that proposes its steps with log.Propose. m
+// is the Machine of db, in which Recover looks for unfinished transactions.
 func NewCoordinator(
 	db *store.DB, m *apply.Machine, ck *clock.Clock, log Log,
 ) *Coordinator {
-	return &Coordinator{db: db, machine: m, clock: ck, log: log, standing: newStanding(time.Now)}
+	return &Coordinator{db: db, machine: m, clock: ck, log: log, ages: newRecordAges(time.Now)}
 }
 
 const (
-	// finishWithin bounds how long a transaction is driven on that was begun,
-	// whoever has gone away meanwhile.
-	finishWithin = 5 * time.Second
-	// keptResolved bounds the transactions that wait to be forgotten. Those above are
-	// found by Recover.
-	keptResolved = 1024
+	// finishTimeout bounds the steps after the prepare, which continue even if the
+	// caller's context has ended.
+	finishTimeout = 5 * time.Second
+	// maxResolved bounds Coordinator.resolved. Recover later finds the decision
+	// records that did not fit.
+	maxResolved = 1024
 )
 
-// Commit is Log.ProposeAll. When it fails with NO_QUORUM, SHUTTING_DOWN or the end of
-// ctx, the transaction may happen still, whole or not at all. A request id makes it
-// safe to send it again.
+// Commit implements Log.ProposeAll by two-phase commit. If it fails with NO_QUORUM,
+// SHUTTING_DOWN or ctx's error, the transaction may still commit, but never in
+// part. It is then safe to send again only with a request id.
 //
-// Conditions on reads are not prepared, since readers would then keep writers out. They are
-// validated once all writes are locked; see docs/adr/0065-validated-reads.md.
+// Conditions on reads are not prepared, since readers would then block writers. They
+// are validated once all writes are locked; see docs/adr/0065-validated-reads.md.
 func (c *Coordinator) Commit(ctx context.Context, all []*command.Command) (
 	[]apply.Outcome, error,
 ) {
@@ -91,7 +96,7 @@ func (c *Coordinator) commit(
 	if err != nil {
 		return nil, err
 	}
-	prepared, errs := c.each(cs, func(_ int, part *command.Command) (apply.Outcome, error) {
+	prepared, errs := c.proposeEach(cs, func(_ int, part *command.Command) (apply.Outcome, error) {
 		p := *part
 		p.Prepare = &command.Prepare{Tx: tx}
 		return prepare(ctx, &p)
@@ -103,7 +108,7 @@ func (c *Coordinator) commit(
 			err = notCommitted(err)
 		}
 	}
-	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishWithin)
+	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	if outs != nil || err != nil {
 		c.abort(finish, tx, cs, prepared, errs)
@@ -121,21 +126,21 @@ func (c *Coordinator) commit(
 	outs, errs = c.resolve(finish, d, parts)
 	if !d.Commit {
 		outs = make([]apply.Outcome, len(cs))
-		outs[0] = tooLate
+		outs[0] = abortedByRecovery
 		return outs, nil
 	}
 	for i, err := range errs {
-		if err != nil { // it is committed all the same, and Recover finishes it
+		if err != nil { // the transaction has committed anyway; Recover resolves this part
 			outs[i] = apply.Outcome{Seq: parts[i].Seq}
 		}
-		outs[i].Repeat = false // of the end of a part, not of the request
+		outs[i].Repeat = false // a repeated Resolve does not mean a repeated request
 	}
 	return outs, nil
 }
 
-// tooLate is the outcome of a transaction that somebody has given up before its
-// coordinator came to decide.
-var tooLate = apply.Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
+// abortedByRecovery is the outcome of a transaction that Recover aborted before its
+// coordinator could decide. It is Locked, so ProposeAll retries the commands.
+var abortedByRecovery = apply.Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
 	"the transaction took too long to commit and was rolled back; run it again")}
 
 func (c *Coordinator) begin() (command.Tx, error) {
@@ -146,8 +151,9 @@ func (c *Coordinator) begin() (command.Tx, error) {
 	return command.Tx{Began: c.clock.Now(), Salt: binary.BigEndian.Uint64(salt[:])}, nil
 }
 
-// each calls propose for all commands at once, and learns how far the shards are.
-func (c *Coordinator) each(cs []*command.Command,
+// proposeEach calls propose for all commands concurrently, and returns the results
+// in their order. It advances the clock past the seqs in the outcomes.
+func (c *Coordinator) proposeEach(cs []*command.Command,
 	propose func(i int, part *command.Command) (apply.Outcome, error),
 ) ([]apply.Outcome, []error) {
 	outs, errs := make([]apply.Outcome, len(cs)), make([]error, len(cs))
@@ -162,8 +168,7 @@ func (c *Coordinator) each(cs []*command.Command,
 	return outs, errs
 }
 
-// refused returns what a transaction is answered with that could not be prepared
-// everywhere, nothing when it was. A repeated request comes first.
+// refused returns the result of a transaction whose prepare has failed.
 func refused(prepared []apply.Outcome, errs []error) (outs []apply.Outcome, err error) {
 	at := slices.IndexFunc(prepared, func(o apply.Outcome) bool { return o.Repeat })
 	if at < 0 {
@@ -186,8 +191,9 @@ func notCommitted(err error) error {
 	return fault.Wrap(fault.NoQuorum, err, "this attempt did not commit the transaction")
 }
 
-// abort forgets what was prepared. It needs no decision: nobody else could decide to
-// commit. What it does not reach Recover finds, or refuses to be prepared later.
+// abort discards the intents that may have been prepared. It records no decision,
+// because only this coordinator could have decided to commit. If it fails to reach
+// a shard, Recover later removes the intent there.
 func (c *Coordinator) abort(ctx context.Context, tx command.Tx, cs []*command.Command,
 	prepared []apply.Outcome, errs []error,
 ) {
@@ -200,10 +206,11 @@ func (c *Coordinator) abort(ctx context.Context, tx command.Tx, cs []*command.Co
 	c.resolveParts(ctx, &apply.Decision{Tx: tx}, parts, false)
 }
 
-// retryDecide is how long after a failure a decision is asked for again.
-const retryDecide = 20 * time.Millisecond
+// stepRetryDelay is the pause before a failed Decide or Resolve is proposed again.
+const stepRetryDelay = 20 * time.Millisecond
 
-// decide proposes a decision until it knows what was decided.
+// decide proposes d until ctx ends, and returns the recorded decision. The first
+// decision for a transaction wins, so the result may differ from d.
 func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Decision, error) {
 	d.Resolved = c.takeResolved()
 	for again := false; ; again = true {
@@ -218,7 +225,7 @@ func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Deci
 			}
 			return out.Decision, nil
 		}
-		if err == nil || fault.Is(err, fault.ShuttingDown) || retry.Sleep(ctx, retryDecide) != nil {
+		if err == nil || fault.Is(err, fault.ShuttingDown) || retry.Sleep(ctx, stepRetryDelay) != nil {
 			if err == nil {
 				err = out.Err
 			}
@@ -227,8 +234,8 @@ func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Deci
 	}
 }
 
-// resolve ends all parts of a transaction, and has its decision forgotten once that is
-// done.
+// resolve applies decision d on all shards of the transaction, with retries. If a
+// commit is then resolved everywhere, it queues the decision record for deletion.
 func (c *Coordinator) resolve(ctx context.Context, d *apply.Decision, parts []command.Part) (
 	[]apply.Outcome, []error,
 ) {
@@ -241,28 +248,29 @@ func (c *Coordinator) resolve(ctx context.Context, d *apply.Decision, parts []co
 	if d.Commit {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if len(c.resolved) < keptResolved {
+		if len(c.resolved) < maxResolved {
 			c.resolved = append(c.resolved, d.Tx)
 		}
 	}
 	return outs, errs
 }
 
-// resolveParts ends parts of a transaction, each again and again when it is to persist.
+// resolveParts proposes a Resolve to each part's shard, concurrently. With
+// withRetries, it repeats a failed proposal until ctx ends.
 func (c *Coordinator) resolveParts(
-	ctx context.Context, d *apply.Decision, parts []command.Part, persist bool,
+	ctx context.Context, d *apply.Decision, parts []command.Part, withRetries bool,
 ) ([]apply.Outcome, []error) {
 	cs := make([]*command.Command, len(parts))
 	for i, p := range parts {
 		cs[i] = &command.Command{Shard: p.Shard, Clock: c.clock.Now(),
 			Resolve: &command.Resolve{Tx: d.Tx, Commit: d.Commit, Parts: d.Parts}}
 	}
-	return c.each(cs, func(_ int, part *command.Command) (out apply.Outcome, err error) {
+	return c.proposeEach(cs, func(_ int, part *command.Command) (out apply.Outcome, err error) {
 		for {
 			if out, err = c.proposeAnywhere(ctx, part); err == nil {
 				return out, out.Err
 			}
-			if !persist || fault.Is(err, fault.ShuttingDown) || retry.Sleep(ctx, retryDecide) != nil {
+			if !withRetries || fault.Is(err, fault.ShuttingDown) || retry.Sleep(ctx, stepRetryDelay) != nil {
 				return out, err
 			}
 		}

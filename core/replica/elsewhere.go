@@ -8,29 +8,29 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Elsewhere says that a request is to be run on another node, unchanged and with the
-// credentials of its sender. Nothing of it was done here. Package route looks into it, and
-// finds that node; others make one by NotHere, NotLeading and AtNode, and tell it from other
-// errors by IsElsewhere.
+// Elsewhere is the error for a request that must run on another node, unchanged and
+// with its sender's credentials. The request has had no effect here. Only package
+// route reads the fields, to choose the node. Other code creates the error with
+// NotHere, NotLeading or AtNode, and detects it with IsElsewhere.
 type Elsewhere struct {
 	Shard ident.ShardID
-	// Leader asks for the shard's leader; else any node will do that holds the
-	// shard.
+	// Leader is true if the request needs the shard's leader, and false if any node
+	// with a replica will do.
 	Leader bool
-	// Node is the one node that can, where that does not depend on a shard; else 0.
+	// Node, if not 0, is the only node that can run the request. Shard is then unused.
 	Node ident.NodeID
 }
 
-// NotHere returns the error of what needs a replica of a shard, where this node has none.
+// NotHere returns the error for a request that needs a replica of s, which this node lacks.
 func NotHere(s ident.ShardID) error { return &Elsewhere{Shard: s} }
 
-// NotLeading returns the error of what the leader of a shard does, which this node is not.
+// NotLeading returns the error for a request that must run on the leader of s.
 func NotLeading(s ident.ShardID) error { return &Elsewhere{Shard: s, Leader: true} }
 
-// AtNode returns the error of what only another node has.
+// AtNode returns the error for a request that must run on node n.
 func AtNode(n ident.NodeID) error { return &Elsewhere{Node: n} }
 
-// IsElsewhere reports whether an error says that another node is to do it.
+// IsElsewhere reports whether err is or wraps an *Elsewhere.
 func IsElsewhere(err error) bool {
 	_, ok := errors.AsType[*Elsewhere](err)
 	return ok
@@ -58,7 +58,7 @@ func (e *Elsewhere) Error() string {
 	return fmt.Sprintf("shard %d is stored on other nodes", e.Shard)
 }
 
-// Is has errors.Is find an error of the same node or shard.
+// Is makes errors.Is match an *Elsewhere with equal fields.
 func (e *Elsewhere) Is(target error) bool {
 	t, ok := target.(*Elsewhere)
 	return ok && *t == *e

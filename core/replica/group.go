@@ -8,16 +8,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// What is told of the groups of a cluster, where each shard has replicas on some nodes;
-// package raft has their log.
+// The types in this file describe a cluster's Raft groups. They are declared here
+// so that their users need not import package raft.
 
-// ReplicaID names a replica of a group: the node in the lower 16 bits, above them how
-// often the node had been a member of the group before. A group never takes back a
-// replica that was removed, but it takes the node under the next number. The bits above
-// the lower 32 count the shard's recoveries.
+// ReplicaID identifies a replica within a Raft group. Bits 0-15 are the node, bits 16-31
+// count the node's earlier memberships, and the higher bits count the shard's recoveries.
+// A group never readmits a removed replica, so a returning node gets a new id.
 type ReplicaID uint64
 
-// FirstReplica is the replica of a node that was no member before.
+// FirstReplica returns the replica id of a node that joins a group for the first time.
 func FirstReplica(n ident.NodeID) ReplicaID { return ReplicaID(n) }
 
 // Node returns the node of a replica.
@@ -28,7 +27,7 @@ func (i ReplicaID) next() ReplicaID { return i + 1<<16 }
 // String implements fmt.Stringer.
 func (i ReplicaID) String() string { return fmt.Sprintf("%d.%d", i.Node(), uint64(i)>>16) }
 
-// Membership is who has a replica of a group, with the addresses.
+// Membership lists a group's replicas with their addresses, and the ids of removed ones.
 type Membership struct {
 	Voting, NonVoting map[ReplicaID]string
 	Removed           map[ReplicaID]bool
@@ -46,7 +45,7 @@ func (m Membership) Replica(n ident.NodeID) ReplicaID {
 	return 0
 }
 
-// Next returns the replica that a node gets when it becomes a member.
+// Next returns the replica id that node n gets when it joins, which is above its removed ones.
 func (m Membership) Next(n ident.NodeID) ReplicaID {
 	id := FirstReplica(n)
 	for old := range m.Removed {
@@ -59,8 +58,8 @@ func (m Membership) Next(n ident.NodeID) ReplicaID {
 
 // Recovery is the state of the latest CLUSTER RECOVER of a shard. It is zero if there was none.
 type Recovery struct {
-	Count uint16       // of the shard's recoveries, including this one
-	Node  ident.NodeID // on which it runs; 0 once it has finished
+	Count uint16       // number of the shard's recoveries, including this one
+	Node  ident.NodeID // the node that runs the recovery; 0 once it has finished
 	Empty bool         // the node starts a new group instead of using its replica
 }
 
@@ -68,43 +67,43 @@ type Recovery struct {
 type ReplicaState struct {
 	Votes  bool         `json:"votes"`  // the replica is complete and has a vote
 	Leader ident.NodeID `json:"leader"` // 0 for none
-	Term   uint64       `json:"term"`   // of the last entry of its log
-	Index  uint64       `json:"index"`  // likewise
-	Seq    clock.Seq    `json:"seq"`    // the last that it has applied
+	Term   uint64       `json:"term"`   // term of the last entry in the replica's log
+	Index  uint64       `json:"index"`  // index of that entry
+	Seq    clock.Seq    `json:"seq"`    // last seq that the replica has applied
 }
 
-// GroupFigures are of one group, as this node sees it.
+// GroupFigures are the metrics of one Raft group, as this node sees it.
 type GroupFigures struct {
 	Replica  ReplicaID // 0 when this node has none
 	Leader   ident.NodeID
 	Term     uint64
-	Applied  uint64 // index of the log
-	Entries  uint64 // that the log has
-	Behind   uint64 // of them, those that are not applied here
-	LogBytes int64  // of those that were applied since the log was cut or the node started
-	Reads    bool   // readers may read it
+	Applied  uint64 // last applied Raft index
+	Entries  uint64 // entries in this node's log
+	Behind   uint64 // entries in the log that are not applied yet
+	LogBytes int64  // bytes applied since the last truncation or the node's start
+	Reads    bool   // the replica is ready for reads
 }
 
-// Totals are figures of all groups together, as this node sees them.
+// Totals are the metrics of all Raft groups together, as this node sees them.
 type Totals struct {
-	Held, Led  int // shards with a replica here that can be read, and that this node leads
-	Leaderless int // shards with a replica here that no node leads
-	Behind     uint64
+	Held, Led  int    // shards that are readable on this node, and shards that it leads
+	Leaderless int    // shards with a replica here and no known leader
+	Behind     uint64 // log entries that are not applied yet
 
 	Proposals int64 // commands that were proposed here
 	NoQuorum  int64 // commands and reads that found no majority in time
-	Sent      int64 // snapshots of shards that went to other nodes
-	Installed int64 // and that came from them
+	Sent      int64 // snapshots sent to other nodes
+	Installed int64 // snapshots received from other nodes and installed
 }
 
-// Cut is what became of the log of a shard's replica.
+// Cut is the result of truncating a replica's Raft log.
 type Cut struct {
-	Index   uint64 // up to which the log has been applied and could be cut
-	Removed uint64 // entries
+	Index   uint64 // applied Raft index at the time of the truncation
+	Removed uint64 // number of entries removed
 }
 
-// Digest is what replicas are compared by: the hash of rows, and how many keys there
-// were, tombstones among them.
+// Digest summarizes a replica's rows, for comparison with other replicas. Keys
+// counts the hashed rows, including tombstones.
 type Digest struct {
 	Hash [sha256.Size]byte
 	Keys int64

@@ -12,63 +12,62 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// GroupOptions configure the log of a node of a cluster.
+// GroupOptions configure raft.Log, the log of a cluster node.
 type GroupOptions struct {
 	Node ident.NodeID
-	// Cluster tells clusters apart: nodes of another one are not listened to. Below
-	// 2^63; 0 is a cluster too.
+	// Cluster is the cluster's id, from 0 to 2^63-1. Messages from nodes with
+	// another id are dropped.
 	Cluster uint64
-	// Listen is the address, host:port, that the node takes Raft messages at, ""
-	// for Advertise, which is the one that other nodes send them to.
+	// Advertise is the host:port to which other nodes send Raft messages. Listen is
+	// the address to bind; "" means Advertise.
 	Listen, Advertise string
-	Dir               string // of the Raft log; made when it is missing
+	Dir               string // directory of the Raft log; created if missing
 	TLS               GroupTLS
-	// RTT is the unit of elections and heartbeats: a leader that is not heard of for
-	// 8 to 16 of it is replaced. 0 means 100 ms.
+	// RTT is the tick in which elections, heartbeats and leases are timed. A leader
+	// that is silent for 8 to 16 ticks is replaced. 0 means 100 ms.
 	RTT time.Duration
-	// Timeout bounds how long a command waits to be proposed, how long it may then
-	// take until it is applied here, and a barrier. 0 means 5 s. A large command
-	// may take as long again for each 16 MiB.
+	// Timeout bounds each of these: a command's wait to be proposed, its wait to be
+	// applied on this node, and a barrier. 0 means 5 s. A large command gets
+	// another Timeout for each 16 MiB.
 	Timeout time.Duration
-	// Groups are those that this node has a replica of from the first start on, with
-	// the same members on all of them. Replicas that were started before are started
-	// again whatever it says.
+	// Groups are the groups that this node founds at its first start. All founders must
+	// list the same members. Existing replicas restart whether or not they are listed.
 	Groups map[ident.ShardID]Members
-	// EntryCommands and EntryBytes bound an entry; 0 means 1024 and 1 MiB. A command
-	// that is larger is an entry by itself.
+	// EntryCommands and EntryBytes are the limits at which a Raft entry takes no
+	// more commands; 0 means 1024 and 1 MiB. A larger command is never split.
 	EntryCommands, EntryBytes int
-	// Queue bounds the commands of a group that wait; 0 means 1024.
+	// Queue bounds the commands of a group that wait to be proposed; 0 means 1024.
 	Queue int
-	// SnapshotEntries and SnapshotBytes bound what the Raft log of a group grows by
-	// before it is cut; 0 means 65,536 and 64 MiB. Up to half of that is kept then,
-	// for replicas that were away.
+	// SnapshotEntries and SnapshotBytes bound the growth of a group's Raft log
+	// before it is truncated; 0 means 65,536 and 64 MiB. Up to half of that is
+	// kept, so that replicas that were briefly offline need no snapshot.
 	SnapshotEntries uint64
 	SnapshotBytes   int64
 
-	// NoReadLeases makes every barrier ask the group, and grants no leases to other nodes.
+	// NoReadLeases makes every barrier use a ReadIndex round, and grants no leases
+	// to other nodes.
 	NoReadLeases bool
 
-	// Alone says that the other nodes are lost for good: a stand-in votes for them, so
-	// that this node leads all groups that it has a vote in. Nobody is listened to, and
-	// nothing is sent. See raft.Log.Finish. The node must not meet the others again after it.
+	// Alone declares that the other nodes are permanently lost. A stand-in votes for
+	// them, so this node leads every group in which it has a vote, without using the
+	// network. The node must never meet the others again. See raft.Log.Finish.
 	Alone bool
 
-	// Publish is as in Options.
+	// Publish receives each batch's row changes; see Options.Publish.
 	Publish func(s ident.ShardID, applied clock.Seq, changes []live.Change)
-	// Applied is told, before Publish, of the commands of a shard that a batch has
-	// applied and made visible, from all nodes, in their order. It must not block.
+	// Applied is called with the commands of each entry, whichever node proposed it,
+	// in log order. It runs once they are visible, before Publish, and must not block.
 	Applied func(s ident.ShardID, cs []*command.Command, outs []apply.Outcome)
-	// OnLeader is told when another node leads a shard, 0 for none that is known.
-	// Of several changes at a time it may be told the last one only.
+	// OnLeader is called when a shard's leader changes; node is 0 if there is no
+	// known leader. Of several changes in quick succession, it may get only the last.
 	OnLeader func(s ident.ShardID, node ident.NodeID, term uint64)
-	// OnInstalled is told when all that this node has of a shard was replaced by a
-	// snapshot of another one.
+	// OnInstalled is called after a snapshot from another node has replaced a shard's data.
 	OnInstalled func(s ident.ShardID)
-	// OnLost is told that readers are turned away from a shard, before what this node
-	// has of it is removed or replaced. It must not block.
+	// OnLost is called when a shard becomes unreadable on this node, before its
+	// data is deleted or replaced. It must not block.
 	OnLost func(s ident.ShardID)
-	// OnFailed is told, once, that the store takes no more writes. The node can't go
-	// on; the process is to end.
+	// OnFailed is called once if the node can no longer apply the log, as after a
+	// store error. The process should then exit.
 	OnFailed func(error)
 	// OnLostEntries is called before OnFailed if the log lacks entries that it had acknowledged.
 	OnLostEntries func()
@@ -78,22 +77,25 @@ type GroupOptions struct {
 	// shard's latest recovery. Both are called for every message.
 	Lost     func(ident.NodeID) bool
 	Recovery func(ident.ShardID) Recovery
-	// Stalled, if not nil, reports whether this node's replica has long been without a leader that
-	// others have. A barrier then fails without waiting for Timeout. It must not block.
+	// Stalled, if not nil, reports whether this node's replica has long been out of
+	// contact with a leader that other nodes can reach. A barrier then fails
+	// without waiting for Timeout. It must not block.
 	Stalled func(ident.ShardID) bool
 	Logger  *slog.Logger
 
-	// FromSnapshot is set if all nodes may have gone back to older copies of their data.
+	// FromSnapshot is set if all nodes may have been restored from older copies of
+	// their disks. Each shard then skips the seqs that it may have assigned since.
 	FromSnapshot bool
-	// Again is after how long an entry without an answer is proposed again; 0 means 1 s.
+	// Again is how long to wait for an entry to be applied before proposing it
+	// again; 0 means 1 s.
 	Again time.Duration
 }
 
-// Members of a group: the nodes that have a replica, with their addresses.
+// Members maps the nodes that have a replica of a group to their Raft addresses.
 type Members map[ident.NodeID]string
 
-// GroupTLS is mutual TLS between nodes; zero for none, which is for tests.
+// GroupTLS configures mutual TLS between nodes. The zero value disables TLS, for tests.
 type GroupTLS struct {
 	Server *tls.Config
-	Client func(host string) *tls.Config // for a connection to the node at a host
+	Client func(host string) *tls.Config // returns the configuration for dialing host
 }

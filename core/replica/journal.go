@@ -9,44 +9,47 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Releases without journals raise the ceiling too, and clusters count their starts, but
-// neither notes keyEntered. So that tells whether the journals lack something.
-
-// entered reports whether all that was written to the store is in its journals.
-func (l *Local) entered(v *store.View) (bool, error) {
-	n, err := readNotes(v, l.node)
+// checkJournals reports whether the store's journals record all of its writes; see
+// runMarkers. It also loads l.run.
+func (l *Local) checkJournals(v *store.View) (bool, error) {
+	n, err := readRunMarkers(v, l.node)
 	l.run = n.run
-	return n.whole(), err
+	return n.journalsComplete(), err
 }
 
-// notes are the values of the three keys, nil where one is missing.
-type notes struct{ ceiling, entered, run []byte }
+// runMarkers are the values of keyCeiling, keyEntered and keyRun, or nil for a missing
+// key. They show whether the journals are complete. A standalone server that maintains
+// journals copies the other two values into keyEntered. Releases without journals
+// change the ceiling, and cluster nodes change the run, without updating that copy.
+type runMarkers struct{ ceiling, entered, run []byte }
 
-func readNotes(v *store.View, node store.Partition) (n notes, err error) {
+func readRunMarkers(v *store.View, node store.Partition) (n runMarkers, err error) {
 	into := map[string]*[]byte{keyCeiling: &n.ceiling, keyEntered: &n.entered, keyRun: &n.run}
 	for key, to := range into {
 		val, _, err := v.Get(node, []byte(key))
 		if err != nil {
-			return notes{}, err
+			return runMarkers{}, err
 		}
 		*to = bytes.Clone(val)
 	}
 	return n, nil
 }
 
-// whole reports whether the last one to write was a server alone that kept up the journals.
-func (n notes) whole() bool {
+// journalsComplete reports whether the store's last writer was a standalone server
+// that maintained the journals.
+func (n runMarkers) journalsComplete() bool {
 	return len(n.entered) > 0 && bytes.Equal(n.entered, slices.Concat(n.ceiling, n.run))
 }
 
-// JournalsToCluster has a cluster go on with the journals of a server alone that was stopped
-// cleanly, so that flows and topics miss nothing. It is called at each start of a node, before
-// that start is counted.
+// JournalsToCluster lets a cluster continue the journals of a standalone server
+// that stopped cleanly, so that flows and topics miss no change. A node calls it at
+// each start, before it updates keyRun.
 func JournalsToCluster(db *store.DB, m *apply.Machine) error {
 	return handJournals(db, m, false)
 }
 
-// JournalsFromCluster is the way back, for a node that has left its cluster. It may be repeated.
+// JournalsFromCluster lets a node that has left its cluster continue the journals
+// as a standalone server. It is idempotent.
 func JournalsFromCluster(db *store.DB, m *apply.Machine) error { return handJournals(db, m, true) }
 
 func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
@@ -60,15 +63,15 @@ func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
 	}
 	v := db.View()
 	defer v.Release()
-	n, err := readNotes(v, node)
+	n, err := readRunMarkers(v, node)
 	if err != nil {
 		return err
 	}
 	var b store.Batch
 	switch {
-	case toAlone && !n.whole():
-		putCeiling(&b, node, max(ceiling, m.Last()), 1, n.run) // as if it had run alone, and stopped
-	case !toAlone && n.whole() && clean:
+	case toAlone && !n.journalsComplete():
+		putCeiling(&b, node, max(ceiling, m.Last()), 1, n.run) // as after a clean stop
+	case !toAlone && n.journalsComplete() && clean:
 		b.Delete(node, []byte(keyEntered))
 	default:
 		return nil

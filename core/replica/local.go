@@ -23,8 +23,8 @@ import (
 
 // Options configure a Local.
 type Options struct {
-	// SyncInterval is 0 for sync durability: an answer means synced. Above 0
-	// batches are synced that often, and a crash loses the last interval.
+	// SyncInterval is 0 to sync every write before it is acknowledged. Otherwise the
+	// store is synced at this interval, and a crash may lose the last interval's writes.
 	SyncInterval time.Duration
 	// BatchCommands and BatchBytes bound one batch; 0 means 1024 and 4 MiB.
 	BatchCommands int
@@ -32,11 +32,11 @@ type Options struct {
 	// Queue bounds the commands that wait; 0 means 4096. When it is full,
 	// Propose waits.
 	Queue int
-	// Publish is told what a batch changed, per shard, after it is visible.
-	// It must not block. nil tells nobody.
+	// Publish, if not nil, is called with each shard's row changes once their batch
+	// is visible. applied is the seq of the last change. It must not block.
 	Publish func(s ident.ShardID, applied clock.Seq, changes []live.Change)
-	// Apart treats the shards as the groups of a cluster: what is proposed for
-	// several is committed in two phases instead of in one batch. For tests.
+	// Apart makes commands on several shards commit in two phases, as in a cluster,
+	// instead of in one batch. It is for tests.
 	Apart  bool
 	Logger *slog.Logger
 }
@@ -60,48 +60,47 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Local is the Log of a single node. One goroutine, the committer, applies the
-// commands over one open batch as they come, and gives it to the store once the
-// former batch is durable. Another one, the finisher, waits for a batch's sync,
-// publishes and answers. So the next batch is applied while one syncs, over a
-// state that nobody else is shown; it grows with the load, and a sync is shared
-// by all who wait for it.
+// Local is the Log of a single node. It is a group commit pipeline of two goroutines. The
+// committer applies proposals to an open batch as they arrive, and submits the batch to the store
+// once the previous one is durable. The finisher waits for a batch's sync, publishes its changes
+// and wakes its callers. So the next batch is applied while one syncs, on top of writes that
+// readers can't see yet. Batches grow with the load, and all proposals in a batch share one sync.
 //
 // A proposal that finds the log idle does the work of both on its own goroutine;
 // see commitDirectly.
 //
-// A design with one committer per shard was rejected: each would sync for
-// itself, and the disk's syncs are what a durable write waits for.
+// A design with one committer per shard was rejected: each would sync separately,
+// and syncs dominate the latency of a durable write.
 //
-// Local is safe for concurrent use. It owns the committer, the finisher and,
-// with interval durability, the syncer; they end in Close.
+// Local is safe for concurrent use. It owns the committer, the finisher and, with
+// Options.SyncInterval, a goroutine that syncs. Close ends them.
 type Local struct {
-	db      *store.DB
-	machine *apply.Machine
-	clock   *clock.Clock
-	opts    Options
-	apart   *Coordinator // nil when commands of several shards share a batch
+	db          *store.DB
+	machine     *apply.Machine
+	clock       *clock.Clock
+	opts        Options
+	coordinator *Coordinator // nil unless Options.Apart is set
 
 	queue   chan *proposal
-	large   *semaphore.Weighted // see admitLarge
+	large   *semaphore.Weighted // limits the queued large proposals; see admitLarge
 	closing chan struct{}
 	once    sync.Once
 	wg      sync.WaitGroup // committer, finisher, syncer and direct commits
 
-	sending sync.RWMutex // held for reading while a proposal enters the queue
-	closed  bool         // guarded by sending
+	closeMu sync.RWMutex // held for reading while a proposal enters the queue
+	closed  bool         // guarded by closeMu
 
 	node    store.Partition
-	run     []byte        // number of the last start of a cluster's log here, as it is stored
-	ceiling atomic.Uint64 // seqs below it may be given: it is durable
+	run     []byte        // stored value of keyRun; see runMarkers
+	ceiling atomic.Uint64 // the durable ceiling on seqs; see ceilingAhead
 
 	committer
-	turn    chan struct{} // has a token while somebody acts as the committer
-	room    chan struct{} // has a token for each batch that is not durable
-	flights chan *flight  // from the committer to the finisher
+	committerToken chan struct{} // has a token while a goroutine acts as the committer
+	syncSlots      chan struct{} // has a token for each batch that is not yet durable
+	toFinisher     chan *inflightBatch
 
-	telling  sync.Mutex // guards audience, and keeps batches in order there
-	audience *Audience
+	audienceMu sync.Mutex // guards audience, and keeps its batches in order
+	audience   *Audience
 
 	stats struct {
 		batches, commands, syncs atomic.Int64
@@ -111,16 +110,16 @@ type Local struct {
 
 var _ Log = (*Local)(nil)
 
-// states of a proposal.
+// States of a proposal. The committer and a caller that gives up race to leave waiting.
 const (
-	waiting int32 = iota
-	taken         // by the committer
-	withdrawn
+	waiting   int32 = iota
+	taken           // the committer has added it to a batch
+	withdrawn       // the caller gave up first, so it will never be applied
 )
 
 type proposal struct {
-	cs    []*command.Command // which happen together
-	large bool               // see admitLarge
+	cs    []*command.Command // applied atomically
+	large bool               // it was admitted as large; see admitLarge
 	state atomic.Int32
 	done  chan struct{}
 	outs  []apply.Outcome // in the order of cs
@@ -136,8 +135,8 @@ func (p *proposal) size() (n int) {
 
 func (p *proposal) alone() bool { return p.cs[0].Alone() }
 
-// NewClock returns the node's clock, which stands above every seq that any
-// earlier run may have given.
+// NewClock returns the node's clock, which starts above every seq that an earlier
+// run may have assigned.
 func NewClock(db *store.DB, wall func() time.Time) (*clock.Clock, error) {
 	p, err := db.CreatePartition(keyspace.Node)
 	if err != nil {
@@ -150,19 +149,19 @@ func NewClock(db *store.DB, wall func() time.Time) (*clock.Clock, error) {
 	return clock.New(wall, floor), nil
 }
 
-// NewLocal starts the log of a store. The Machine must be of the same store
-// and is used by the log alone from now on.
+// NewLocal starts the log of a single node. m must belong to db, and from now on
+// only the log may apply commands to it.
 func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*Local, error) {
 	opts = opts.withDefaults()
 	l := &Local{
 		db: db, machine: m, clock: ck, opts: opts,
 		queue: make(chan *proposal, opts.Queue), closing: make(chan struct{}),
-		turn: make(chan struct{}, 1),
-		room: make(chan struct{}, batchesSyncing), flights: make(chan *flight, batchesSyncing),
+		committerToken: make(chan struct{}, 1),
+		syncSlots:      make(chan struct{}, batchesSyncing), toFinisher: make(chan *inflightBatch, batchesSyncing),
 		audience: NewAudience(db, opts.Publish), large: semaphore.NewWeighted(maxLargeCost),
 	}
 	if opts.Apart {
-		l.apart = NewCoordinator(db, m, ck, l)
+		l.coordinator = NewCoordinator(db, m, ck, l)
 	}
 	var err error
 	if l.node, err = db.CreatePartition(keyspace.Node); err != nil {
@@ -176,15 +175,16 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	v := db.View()
 	defer v.Release()
 	if ceiling > 0 {
-		// The clock is above the ceiling. Even after a clean stop, readers may have seqs from the
-		// time since: this directory may be an older copy of the one that they have read.
+		// Record a gap in the seqs up to now, which is above the ceiling. Do so
+		// even after a clean stop: this directory may be an older copy of the one
+		// from which readers have their cursors.
 		if err := m.SkipTo(&b, v, ck.Now()); err != nil {
 			return nil, err
 		}
 	}
-	whole, err := l.entered(v)
+	complete, err := l.checkJournals(v)
 	if err == nil {
-		err = m.BeginJournals(&b, v, whole)
+		err = m.BeginJournals(&b, v, complete)
 	}
 	if err != nil {
 		return nil, err
@@ -193,8 +193,8 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	if ceiling > 0 && !clean {
 		awaitCeiling(ck, ceiling)
 	}
-	l.most = max(ck.Now(), m.Last())
-	if err := l.raiseCeiling(&b, l.most); err != nil {
+	l.maxSeq = max(ck.Now(), m.Last())
+	if err := l.raiseCeiling(&b, l.maxSeq); err != nil {
 		return nil, err
 	}
 	l.wg.Go(l.commitLoop)
@@ -216,8 +216,8 @@ func (l *Local) Propose(ctx context.Context, c *command.Command) (apply.Outcome,
 
 // ProposeAll implements Log: the commands are applied in one batch.
 func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
-	if l.apart != nil && len(cs) > 1 {
-		return l.apart.Commit(ctx, cs)
+	if l.coordinator != nil && len(cs) > 1 {
+		return l.coordinator.Commit(ctx, cs)
 	}
 	p := &proposal{cs: cs}
 	if cost, err := l.admitLarge(ctx, p); err != nil {
@@ -225,7 +225,7 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 	} else if cost > 0 {
 		p.large = true
 		defer l.large.Release(cost)
-		defer fair.Lend(ctx)() // to the committer
+		defer fair.Lend(ctx)() // keep a processor free for the committer
 	}
 	if ctx.Err() == nil && l.commitDirectly(p) {
 		return p.outs, p.err
@@ -246,8 +246,8 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 }
 
 func (l *Local) enqueue(ctx context.Context, p *proposal) error {
-	l.sending.RLock()
-	defer l.sending.RUnlock()
+	l.closeMu.RLock()
+	defer l.closeMu.RUnlock()
 	if l.closed {
 		return ErrClosing
 	}
@@ -261,7 +261,7 @@ func (l *Local) enqueue(ctx context.Context, p *proposal) error {
 	}
 }
 
-// ErrClosing is what a log that is being closed refuses commands with.
+// ErrClosing is the error with which a log refuses requests once its Close has been called.
 var ErrClosing = fault.New(fault.ShuttingDown,
 	"the server is shutting down; send the statement again")
 
@@ -270,10 +270,10 @@ func (l *Local) Close() error {
 	first := false
 	l.once.Do(func() {
 		first = true
-		close(l.closing) // lets go of those who wait to enqueue
-		l.sending.Lock()
+		close(l.closing) // unblocks enqueue, which holds closeMu
+		l.closeMu.Lock()
 		l.closed = true
-		l.sending.Unlock()
+		l.closeMu.Unlock()
 		close(l.queue)
 	})
 	l.wg.Wait()
@@ -285,14 +285,14 @@ func (l *Local) Close() error {
 	return l.db.Commit(&b, true)
 }
 
-// Figures counts what the log did since it was opened.
+// Figures are the metrics of a Local since it was opened.
 type Figures struct {
 	Batches, Commands, Syncs int64
-	Queued                   int64            // commands that wait now
+	Queued                   int64            // proposals now in the queue
 	Synced                   histogram.Counts // how long the syncs took
 }
 
-// Figures returns the counters.
+// Figures returns the log's current metrics.
 func (l *Local) Figures() Figures {
 	return Figures{
 		Batches: l.stats.batches.Load(), Commands: l.stats.commands.Load(),

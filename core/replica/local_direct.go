@@ -7,38 +7,40 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// commitDirectly commits p on the caller's goroutine if the log is idle, and reports whether it
-// did. That saves waking the committer, the finisher and then the caller again.
+// commitDirectly commits p on the caller's goroutine if the log is idle, and reports
+// whether it did. That saves waking the committer, the finisher and then the caller again.
 //
-// The caller takes the same tokens as the committer: turn while it applies p, and room until p is
-// durable. Proposals that arrive during the sync therefore form the next batch as usual.
+// The caller takes the same tokens as the committer: committerToken while it
+// applies p, and a sync slot until p is durable. Proposals that arrive during the
+// sync therefore form the next batch as usual.
 func (l *Local) commitDirectly(p *proposal) bool {
 	if p.alone() || !l.beginDirect() {
 		return false
 	}
 	defer l.wg.Done()
 	defer l.crashOnPanic()
-	f := &flight{batch: new(store.Batch), view: l.base()}
+	f := &inflightBatch{batch: new(store.Batch), view: l.base()}
 	l.add(f, p)
 	l.send(f)
-	<-l.turn
+	<-l.committerToken
 	l.finish(f)
 	return true
 }
 
-// beginDirect takes both tokens and joins l.wg, or returns false at once. While batches are shared,
-// it leaves the log to the committer, which waits a moment for others who need the same sync.
+// beginDirect takes committerToken and a sync slot and joins l.wg, or returns false
+// without blocking. It also returns false if the last batch had several proposals: under
+// load, the committer does better, because it waits a moment for others to share the sync.
 func (l *Local) beginDirect() bool {
-	if len(l.queue) > 0 || len(l.room) > 0 {
+	if len(l.queue) > 0 || len(l.syncSlots) > 0 {
 		return false
 	}
-	l.sending.RLock()
-	defer l.sending.RUnlock()
-	if l.closed || !tryTake(l.turn) {
+	l.closeMu.RLock()
+	defer l.closeMu.RUnlock()
+	if l.closed || !tryTake(l.committerToken) {
 		return false
 	}
-	if l.shared || !tryTake(l.room) {
-		<-l.turn
+	if l.lastWasShared || !tryTake(l.syncSlots) {
+		<-l.committerToken
 		return false
 	}
 	l.wg.Add(1)

@@ -8,13 +8,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
-// The committer applies proposals in order, so a small write waits for all that are queued before
-// it. To keep that wait short, the large proposals of ordinary users wait outside of the queue
-// until those inside cost little. Costs are in bytes.
+// The committer applies proposals in order, so a small write waits for all that are queued
+// before it. To keep that wait short, ordinary users' large proposals wait outside the
+// queue while it holds too many others. Costs estimate the work of applying, in bytes.
 const (
 	rowCost      = 256      // applying a row takes about as long as applying this many bytes
 	largeCost    = 32 << 10 // a proposal that costs more is large
-	maxLargeCost = 1 << 20  // of all large proposals in the queue; a larger one is there alone
+	maxLargeCost = 1 << 20  // total for large proposals in the queue; a costlier one enters alone
 )
 
 // admitLarge waits until the queue has room for p, if p is a large proposal of an ordinary user.

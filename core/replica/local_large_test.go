@@ -37,15 +37,15 @@ func TestLocal_admitLarge(t *testing.T) {
 
 func TestLocal_fillLeavesALargeProposalToTheNextBatch(t *testing.T) {
 	for _, firstIsLarge := range []bool{false, true} {
-		l := &Local{opts: Options{}.withDefaults(), queue: make(chan *proposal, 1), room: make(chan struct{}, 1)}
+		l := &Local{opts: Options{}.withDefaults(), queue: make(chan *proposal, 1), syncSlots: make(chan struct{}, 1)}
 		propose := func(large bool) *proposal {
 			p := &proposal{cs: []*command.Command{{}}, large: large}
 			p.state.Store(withdrawn) // so that no store is needed
 			return p
 		}
 		l.queue <- propose(true)
-		l.fill(new(flight), propose(firstIsLarge))
-		if held := l.held != nil; held == firstIsLarge {
+		l.fill(new(inflightBatch), propose(firstIsLarge))
+		if held := l.deferred != nil; held == firstIsLarge {
 			t.Errorf("behind a large proposal: %t; left to the next batch: %t", firstIsLarge, held)
 		}
 	}

@@ -1,6 +1,10 @@
-// Package replica carries commands to the state machine: a Log takes a
-// command, makes it durable and applies it. Handlers don't know which Log they
-// have; Local is the one of a single node, raft.Log that of a cluster.
+// Package replica defines Log, the only path by which data changes. A Log orders
+// commands, makes them durable and applies them. Local is the Log of a single node,
+// and raft.Log that of a cluster; callers work with either.
+//
+// The package also has the code that both share: Coordinator commits cross-shard
+// transactions, and the functions Propose and ProposeAll retry commands that such a
+// transaction blocks. See core/route/write.go for the whole path of a write.
 package replica
 
 import (
@@ -13,47 +17,46 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// Log is the one way to change data.
+// Log orders commands, makes them durable and applies them to the store.
 type Log interface {
-	// Propose returns once c is applied and, with sync durability, on stable
-	// storage and visible to readers; or once it is refused, which Outcome.Err
-	// tells. It blocks while the log's queue is full. When ctx ends while c is
-	// still queued it is withdrawn; once its batch has begun Propose waits for
-	// the outcome, so that an answer never leaves it open whether a write
-	// happened.
+	// Propose returns once c is applied, visible to readers and, with sync
+	// durability, on stable storage; or once the shard has refused c, with the
+	// reason in Outcome.Err. It blocks while the log's queue is full.
+	//
+	// If ctx ends while c is still queued, c is withdrawn. Later than that, Propose
+	// ignores ctx and waits for the outcome, so cancellation never leaves a write
+	// in doubt. In a cluster, a NO_QUORUM error can: c may still commit.
 	Propose(ctx context.Context, c *command.Command) (apply.Outcome, error)
-	// ProposeAll is Propose for commands that happen together or not at all,
-	// one a shard. The outcomes stand in their order; when one is refused, so
-	// are all. One that is Locked met a transaction over several shards that is in the
-	// middle: the package's Propose and ProposeAll try again.
+	// ProposeAll is Propose for commands that commit atomically, at most one per shard.
+	// The outcomes are in the order of cs. If one command is refused, none is applied.
+	// Neither method retries a Locked outcome; the functions Propose and ProposeAll do.
 	ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error)
-	// Await returns once readers see all that shard s has applied up to seq. When
-	// ctx ends before, it returns its error.
+	// Await waits until readers on this node see shard s up to seq, or until ctx
+	// ends, whose error it then returns.
 	Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error
 	// Changes returns a number that grows as soon as a view shows changed rows of a shard. Rows
 	// that were read after a call are up to date for as long as it returns the same number.
 	Changes(s ident.ShardID) uint64
-	// Barrier returns once readers on this node see all that was answered, by
-	// whatever node, before the call on the shards. It fails with NO_QUORUM when
-	// that can't be known within a bound, and with Elsewhere for a shard that has no
-	// replica here.
+	// Barrier waits until readers on this node see every write to the shards that
+	// any node acknowledged before the call. It fails with NO_QUORUM if it can't
+	// confirm that in time, and with Elsewhere for a shard that has no replica here.
 	Barrier(ctx context.Context, shards ...ident.ShardID) error
-	// Fresh reports whether what readers on this node see of a shard is at most age
-	// old. It does not block.
+	// Fresh reports whether this node's data of shard s is known to be stale by at
+	// most age. It does not block.
 	Fresh(s ident.ShardID, age time.Duration) bool
-	// Holds reports whether readers on this node see shard s.
+	// Holds reports whether this node has a replica of shard s that is ready for reads.
 	Holds(s ident.ShardID) bool
-	// Leader returns the node that leads a shard and the term of that, as far as
-	// this node knows; 0 for unknown, as of a shard without a replica here.
+	// Leader returns a shard's leader and term, as last known to this node. node is
+	// 0 if the leader is unknown, or the shard has no replica here.
 	Leader(s ident.ShardID) (node ident.NodeID, term uint64)
-	// Node is this node.
+	// Node returns this node's id.
 	Node() ident.NodeID
 	// Close refuses further commands, finishes those that are queued and
 	// returns when all is durable.
 	Close() error
 }
 
-// Leads reports whether the node of a log leads a shard, as far as it knows.
+// Leads reports whether this node leads shard s, according to log.Leader.
 func Leads(log Log, s ident.ShardID) bool {
 	node, _ := log.Leader(s)
 	return node == log.Node()

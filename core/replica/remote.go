@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// Remote has other nodes do what needs a shard that this node does not hold.
+// Remote forwards work to other nodes, for shards of which this node has no replica.
 type Remote interface {
 	// Enabled reports whether the other methods can be used.
 	Enabled() bool
@@ -23,7 +23,7 @@ func isEnabled(r Remote) bool { return r != nil && r.Enabled() }
 // UseRemote lets the coordinator reach the shards of other nodes. Call it before the first use.
 func (c *Coordinator) UseRemote(r Remote) { c.remote = r }
 
-// proposeAnywhere proposes a command here or on a node that holds its shard.
+// proposeAnywhere proposes a command on this node, or else on one that holds its shard.
 func (c *Coordinator) proposeAnywhere(ctx context.Context, part *command.Command) (
 	apply.Outcome, error,
 ) {
@@ -39,8 +39,9 @@ type decisionRelay interface {
 	RelayDecision(ctx context.Context, c *command.Command) (_ apply.Outcome, ok bool)
 }
 
-// proposeDecision proposes to the system shard. A replica can do that only over its own link to the
-// leader, so with relay, other nodes are asked first. A decision may safely be repeated.
+// proposeDecision proposes d to the system shard. The local replica can do that
+// only over its own link to the leader, which may be down, so with relay, other
+// nodes are asked first. A decision may safely be repeated.
 func (c *Coordinator) proposeDecision(ctx context.Context, d *command.Decide, relay bool) (
 	apply.Outcome, error,
 ) {

@@ -10,28 +10,28 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// Termed is the log of what a leader of the system group does in a term; see As.
+// Termed is a Log that tags commands with a term of the system shard's leader; see As.
 type Termed struct {
 	Log
 	term    uint64
 	changed atomic.Bool
 }
 
-// As returns a log over another whose commands carry a term of the system group's leader.
-// Once a shard has heard of a later term it refuses them with NOT_LEADER. 0 is for work of
-// no leader, which is not refused so.
+// As wraps log so that its commands carry term, a term of the system shard's
+// leader. A shard that has seen a later term refuses them with NOT_LEADER, which
+// fences off a deposed leader. With term 0, commands are not tagged.
 //
-// It is a function and no method of Log: a log that embeds another would inherit the method,
-// and what the outer one does would be left out.
+// As is not a method of Log, because a wrapper that embeds a Log would inherit the
+// method, and the result would bypass that wrapper.
 func As(log Log, term uint64) *Termed { return &Termed{Log: log, term: term} }
 
-// Changed reports whether a command of this log may have had an effect.
+// Changed reports whether any command proposed through t may have had an effect.
 func (t *Termed) Changed() bool { return t.changed.Load() }
 
 // Propose implements Log.
 func (t *Termed) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
-	out, err := t.Log.Propose(ctx, t.carry(c))
-	t.note(err, out)
+	out, err := t.Log.Propose(ctx, t.withTerm(c))
+	t.recordEffect(err, out)
 	return out, err
 }
 
@@ -39,15 +39,16 @@ func (t *Termed) Propose(ctx context.Context, c *command.Command) (apply.Outcome
 func (t *Termed) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
 	all := make([]*command.Command, len(cs))
 	for i, c := range cs {
-		all[i] = t.carry(c)
+		all[i] = t.withTerm(c)
 	}
 	outs, err := t.Log.ProposeAll(ctx, all)
-	t.note(err, outs...)
+	t.recordEffect(err, outs...)
 	return outs, err
 }
 
-// carry returns c with the term, if it has none of its own.
-func (t *Termed) carry(c *command.Command) *command.Command {
+// withTerm returns a copy of c that carries t's term, or c itself if it already has
+// a term or t has none.
+func (t *Termed) withTerm(c *command.Command) *command.Command {
 	if t.term == 0 || c.Epoch != 0 {
 		return c
 	}
@@ -56,7 +57,7 @@ func (t *Termed) carry(c *command.Command) *command.Command {
 	return &next
 }
 
-func (t *Termed) note(err error, outs ...apply.Outcome) {
+func (t *Termed) recordEffect(err error, outs ...apply.Outcome) {
 	if err != nil || slices.ContainsFunc(outs, func(o apply.Outcome) bool {
 		return !o.Locked && !fault.Is(o.Err, fault.NotLeader)
 	}) {

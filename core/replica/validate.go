@@ -11,9 +11,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// ValidateReads checks the command.Unchanged writes of commands against all that was committed
-// before the call, and proposes nothing. If one fails, it returns outcomes as Log.ProposeAll does,
-// and otherwise none. The intents of the transaction own are ignored. remote may be nil.
+// ValidateReads checks that the rows which a transaction has read, listed as
+// command.Unchanged writes in cs, were not changed by any commit before the call. It proposes
+// nothing. It returns nil if all are unchanged, and otherwise outcomes with the refusal, as
+// Log.ProposeAll does. It ignores the intents of the transaction own. remote may be nil.
 func ValidateReads(ctx context.Context, db *store.DB, m *apply.Machine, log Log, remote Remote,
 	cs []*command.Command, own command.Tx,
 ) ([]apply.Outcome, error) {
@@ -49,8 +50,9 @@ func ValidateReads(ctx context.Context, db *store.DB, m *apply.Machine, log Log,
 // youngerWait bounds how long a transaction keeps its intents while it waits for younger ones.
 const youngerWait = Patience / 3
 
-// validateHere validates a command against this node's replica. Transactions that each read what
-// the other writes would refuse each other again and again, so the older one waits instead.
+// validateHere validates a command's reads against this node's replica. Two
+// transactions that each read what the other writes would keep refusing each other,
+// so the older one waits for the younger one's intents instead.
 func validateHere(ctx context.Context, db *store.DB, m *apply.Machine, log Log,
 	c *command.Command, own command.Tx,
 ) (apply.Outcome, error) {

@@ -14,12 +14,12 @@ import (
 
 var errDead = errors.New("the coordinator is gone")
 
-// Dying is a log that a coordinator proposes to and that dies after some proposals.
-// The one it dies at is applied or not, and never answered.
+// Dying is a log that simulates a coordinator's crash: after Left proposals, all
+// others fail with SHUTTING_DOWN.
 type Dying struct {
 	replica.Log
-	Left    int // proposals that are answered; not to be changed once it is used
-	Applies bool
+	Left    int  // proposals that still succeed; set it only before the first use
+	Applies bool // the first proposal that fails is applied nevertheless
 
 	mu sync.Mutex
 }
@@ -38,6 +38,6 @@ func (d *Dying) Propose(ctx context.Context, c *command.Command) (apply.Outcome,
 			return apply.Outcome{}, err
 		}
 	}
-	// Retries are in vain: the process that would make them is gone.
+	// SHUTTING_DOWN stops the coordinator's retries, as a real crash would.
 	return apply.Outcome{}, fault.Wrap(fault.ShuttingDown, errDead, "die")
 }

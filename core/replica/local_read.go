@@ -8,16 +8,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Barrier implements Log: what was answered is visible.
+// Barrier implements Log. On a single node, every acknowledged write is already visible.
 func (l *Local) Barrier(context.Context, ...ident.ShardID) error { return nil }
 
-// Fresh implements Log.
+// Fresh implements Log. A single node is never stale.
 func (l *Local) Fresh(ident.ShardID, time.Duration) bool { return true }
 
-// Holds implements Log.
+// Holds implements Log. A single node holds every shard.
 func (l *Local) Holds(ident.ShardID) bool { return true }
 
-// Leader implements Log.
+// Leader implements Log. A single node leads every shard, always in term 1.
 func (l *Local) Leader(ident.ShardID) (ident.NodeID, uint64) { return ident.SingleNode, 1 }
 
 // Node implements Log.

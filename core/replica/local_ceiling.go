@@ -11,18 +11,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// ceilingAhead is how far ahead of use the ceiling is persisted. A start after a crash waits up to
-// that long, and a write after a longer pause costs a second sync.
+// The ceiling is a durable upper bound on the seqs that a Local has assigned. A restart
+// resumes above it, so no seq is reused, even if a crash has lost writes that readers saw.
+//
+// ceilingAhead is how far the ceiling is set ahead of the last seq. A start after a
+// crash waits up to that long, and a write after a longer idle time costs a second sync.
 const ceilingAhead = time.Second
 
 // Keys of the node's partition. See docs/format/shard.md.
 const (
-	keyCeiling = "ceiling" // -> seq that was never given, with a flag of a clean stop
-	keyEntered = "entered" // -> the ceiling, and the last start of a cluster's log
-	keyRun     = "run"     // -> number of that start; core/raft writes it
+	keyCeiling = "ceiling" // the ceiling, and a byte that is 1 after a clean stop
+	keyEntered = "entered" // copy of the values of keyCeiling and keyRun; see runMarkers
+	keyRun     = "run"     // number of the last start as a cluster node; core/raft writes it
 )
 
-// TellAhead has the logger told when the clock is ahead of that of the machine.
+// TellAhead makes ck log a warning when it is ahead of the system clock.
 func TellAhead(ck *clock.Clock, logger *slog.Logger) {
 	ck.OnAhead(func(ahead time.Duration) {
 		logger.Warn("the system clock is behind the newest rows: it is wrong now, or was ahead "+
@@ -31,9 +34,9 @@ func TellAhead(ck *clock.Clock, logger *slog.Logger) {
 	})
 }
 
-// awaitCeiling waits until the clock has reached the ceiling that a crash has left, because all
-// earlier writes would get the ceiling's time. It gives up if the wall clock stops or goes back,
-// and takes at most five seconds, since ck.Time skips a longer lead.
+// awaitCeiling waits after a crash until the clock has reached the stored ceiling. Otherwise
+// all writes until then would get the ceiling's timestamp. It gives up if the wall clock
+// stops or goes back, and takes at most five seconds, since ck.Time skips a longer lead.
 func awaitCeiling(ck *clock.Clock, ceiling clock.Seq) {
 	const step = 20 * time.Millisecond
 	var before time.Time
@@ -67,10 +70,9 @@ func putCeiling(b *store.Batch, node store.Partition, s clock.Seq, clean byte, r
 	b.Put(node, []byte(keyEntered), slices.Concat(val, run))
 }
 
-// raiseCeiling makes a ceiling durable that is ahead of used, with what else is
-// in b.
+// raiseCeiling adds a ceiling above used to b, and commits b durably.
 func (l *Local) raiseCeiling(b *store.Batch, used clock.Seq) error {
-	ceiling := ahead(used)
+	ceiling := ceilingAbove(used)
 	l.putCeiling(b, ceiling, 0)
 	if err := l.db.Commit(b, true); err != nil {
 		return err
@@ -79,29 +81,28 @@ func (l *Local) raiseCeiling(b *store.Batch, used clock.Seq) error {
 	return nil
 }
 
-func ahead(used clock.Seq) clock.Seq { return clock.SeqAt(used.Time().Add(ceilingAhead)) }
+func ceilingAbove(used clock.Seq) clock.Seq { return clock.SeqAt(used.Time().Add(ceilingAhead)) }
 
-// holdCeiling makes sure, before any seq of a proposal is given, that a durable
-// ceiling stands above all of them. It syncs only when the ceiling was passed,
-// which under load the batches' own renewal prevents.
-func (l *Local) holdCeiling(p *proposal) error {
+// ensureCeiling makes sure that the durable ceiling is above every seq that p may get.
+// It syncs only if the ceiling is too low, which renewCeiling prevents under load.
+func (l *Local) ensureCeiling(p *proposal) error {
 	for _, c := range p.cs {
-		l.most = max(l.most, c.Clock) + clock.Seq(len(c.Writes)+1)
+		l.maxSeq = max(l.maxSeq, c.Clock) + clock.Seq(len(c.Writes)+1)
 	}
-	if l.most < clock.Seq(l.ceiling.Load()) {
+	if l.maxSeq < clock.Seq(l.ceiling.Load()) {
 		return nil
 	}
 	l.stats.syncs.Add(1)
-	return l.raiseCeiling(new(store.Batch), l.most)
+	return l.raiseCeiling(new(store.Batch), l.maxSeq)
 }
 
-// renewCeiling adds a ceiling to a batch when half of what is ahead was used. It
-// returns what stands once the batch is durable, 0 for no change.
+// renewCeiling adds a higher ceiling to b if less than half of ceilingAhead remains.
+// It returns the new ceiling, which takes effect once b is durable, or else 0.
 func (l *Local) renewCeiling(b *store.Batch) clock.Seq {
-	half := clock.SeqAt(l.most.Time().Add(ceilingAhead / 2))
+	half := clock.SeqAt(l.maxSeq.Time().Add(ceilingAhead / 2))
 	if half <= clock.Seq(l.ceiling.Load()) {
 		return 0
 	}
-	l.putCeiling(b, ahead(l.most), 0)
-	return ahead(l.most)
+	l.putCeiling(b, ceilingAbove(l.maxSeq), 0)
+	return ceilingAbove(l.maxSeq)
 }
