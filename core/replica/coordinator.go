@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -101,18 +103,21 @@ func (c *Coordinator) commit(
 		p.Prepare = &command.Prepare{Tx: tx}
 		return prepare(ctx, &p)
 	})
-	outs, err := refused(prepared, errs)
-	if outs == nil && err == nil {
+	outs, err := prepareResult(prepared, errs)
+	if err == nil {
 		outs, err = ValidateReads(ctx, c.db, c.machine, c.log, c.remote, withReads, tx)
-		if err != nil {
-			err = notCommitted(err)
+		if outs != nil {
+			err = errRefused
 		}
 	}
 	finish, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
-	if outs != nil || err != nil {
+	if err != nil {
 		c.abort(finish, tx, cs, prepared, errs)
-		return outs, err
+		if errors.Is(err, errRefused) {
+			return outs, nil
+		}
+		return nil, fault.Wrap(fault.NoQuorum, err, "this attempt did not commit the transaction")
 	}
 	parts := make([]command.Part, len(cs))
 	for i := range cs {
@@ -168,27 +173,23 @@ func (c *Coordinator) proposeEach(cs []*command.Command,
 	return outs, errs
 }
 
-// refused returns the result of a transaction whose prepare has failed.
-func refused(prepared []apply.Outcome, errs []error) (outs []apply.Outcome, err error) {
+// errRefused aborts a transaction because of an outcome, which Commit returns instead.
+var errRefused = errors.New("replica: a shard refused the transaction")
+
+// prepareResult returns no error if every shard has prepared its command. If one has
+// refused, it returns errRefused and outcomes with that refusal, preferring a repeated
+// request. Otherwise it returns the first error.
+func prepareResult(prepared []apply.Outcome, errs []error) ([]apply.Outcome, error) {
 	at := slices.IndexFunc(prepared, func(o apply.Outcome) bool { return o.Repeat })
 	if at < 0 {
 		at = slices.IndexFunc(prepared, func(o apply.Outcome) bool { return o.Err != nil })
 	}
-	if at >= 0 {
-		outs = make([]apply.Outcome, len(prepared))
-		outs[at] = prepared[at]
-		return outs, nil
+	if at < 0 {
+		return nil, cmp.Or(errs...)
 	}
-	for _, err := range errs {
-		if err != nil {
-			return nil, notCommitted(err)
-		}
-	}
-	return nil, nil
-}
-
-func notCommitted(err error) error {
-	return fault.Wrap(fault.NoQuorum, err, "this attempt did not commit the transaction")
+	outs := make([]apply.Outcome, len(prepared))
+	outs[at] = prepared[at]
+	return outs, errRefused
 }
 
 // abort discards the intents that may have been prepared. It records no decision,
