@@ -139,7 +139,6 @@ type inflightEntry struct {
 	once      sync.Once
 
 	// Only proposeUntilApplied and its helpers use these fields.
-	gone       bool // this node's replica was removed
 	deadline   *time.Timer
 	extensions int // how often the deadline may still be extended
 }
@@ -278,19 +277,21 @@ func (c *inflightEntry) proposeUntilApplied() {
 	defer c.deadline.Stop()
 	backoff := attemptBackoff(c.g.r.opts.Again * time.Duration(1+len(c.bytes)/bytesPerAttempt))
 	backoff.Max *= time.Duration(1 + c.extensions)
-	timeouts, sent := 0, false
+	timeouts, inDoubt := 0, false
 	for {
 		wait := backoff.Delay(timeouts + 1)
 		began, changed := time.Now(), c.g.leaderChanged()
-		given, ended := c.attempt(changed, wait)
-		sent = sent || given
+		result, mayCommit := c.attempt(changed, wait)
+		inDoubt = inDoubt || mayCommit
 		switch {
-		case c.gone && !sent:
-			c.finish(nil, replica.NotHere(c.g.shard))
+		case result == entryFinished:
 			return
-		case !ended && !c.gone:
-		case sent:
+		case result == proposeAgain:
+		case inDoubt:
 			c.finish(nil, maybeWritten(c.g.shard))
+			return
+		case result == replicaRemoved:
+			c.finish(nil, replica.NotHere(c.g.shard))
 			return
 		default:
 			c.finish(nil, nothingWritten(c.g.shard))
@@ -309,9 +310,21 @@ func (c *inflightEntry) proposeUntilApplied() {
 	}
 }
 
-// attempt proposes the entry once, and waits up to wait for it to be applied. given is
-// false if the group certainly did not get this copy. ended is true after the deadline.
-func (c *inflightEntry) attempt(changed <-chan struct{}, wait time.Duration) (given, ended bool) {
+// attemptResult is how one attempt to propose an entry has ended.
+type attemptResult int
+
+const (
+	entryFinished attemptResult = iota // its proposals have their outcomes or an error
+	proposeAgain
+	deadlinePassed
+	replicaRemoved
+)
+
+// attempt proposes the entry once, and waits up to wait for it to be applied.
+// mayCommit is false if the group certainly did not get this copy.
+func (c *inflightEntry) attempt(changed <-chan struct{}, wait time.Duration) (
+	_ attemptResult, mayCommit bool,
+) {
 	timeout := c.g.r.opts.Timeout * time.Duration(1+c.extensions)
 	var rs *dragonboat.RequestState
 	id := c.g.replica.Load()
@@ -324,42 +337,41 @@ func (c *inflightEntry) attempt(changed <-chan struct{}, wait time.Duration) (gi
 	var result <-chan dragonboat.RequestResult
 	switch {
 	case err == nil:
-		result, given = rs.AppliedC(), true
+		result, mayCommit = rs.AppliedC(), true
 	case errors.Is(err, dragonboat.ErrPayloadTooBig):
 		c.finish(nil, fault.New(fault.PayloadTooLarge,
 			"the write is too large for the Raft log; split it into smaller writes"))
-		return false, false
+		return entryFinished, false
 	case errors.Is(err, dragonboat.ErrShardNotFound):
 		c.g.replicaStopped(id)
-		c.gone = true
-		return false, false
+		return replicaRemoved, false
 	default:
 		again.Reset(retryPause)
 	}
 	for {
 		select {
 		case <-c.done:
-			return given, false
+			return entryFinished, mayCommit
 		case res := <-result:
 			result = nil
 			if res.Completed() {
 				// Normally the applier has just finished the entry, and this does nothing.
 				// If it was applied as part of a snapshot, its outcomes are unknown.
 				c.finish(nil, maybeWritten(c.g.shard))
-				return given, false
+				return entryFinished, mayCommit
 			}
 			if res.Dropped() {
-				given = false
+				mayCommit = false
 			}
 			again.Reset(retryPause)
 		case <-changed:
 			changed = nil
 			again.Reset(retryPause)
 		case <-again.C:
-			return given, false
+			return proposeAgain, mayCommit
 		case <-c.deadline.C:
 			if !c.extend() {
-				return given, true
+				return deadlinePassed, mayCommit
 			}
 		}
 	}
