@@ -48,7 +48,7 @@ type Coordinator struct {
 func NewCoordinator(
 	db *store.DB, m *apply.Machine, ck *clock.Clock, log Log,
 ) *Coordinator {
-	return &Coordinator{db: db, machine: m, clock: ck, log: log, ages: newRecordAges(time.Now)}
+	return &Coordinator{db: db, machine: m, clock: ck, log: log, ages: recordAges{now: time.Now}}
 }
 
 const (
@@ -227,10 +227,7 @@ func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Deci
 			return out.Decision, nil
 		}
 		if err == nil || fault.Is(err, fault.ShuttingDown) || retry.Sleep(ctx, stepRetryDelay) != nil {
-			if err == nil {
-				err = out.Err
-			}
-			return nil, err
+			return nil, cmp.Or(err, out.Err)
 		}
 	}
 }
@@ -241,12 +238,7 @@ func (c *Coordinator) resolve(ctx context.Context, d *apply.Decision, parts []co
 	[]apply.Outcome, []error,
 ) {
 	outs, errs := c.resolveParts(ctx, d, parts, true)
-	for _, err := range errs {
-		if err != nil {
-			return outs, errs
-		}
-	}
-	if d.Commit {
+	if d.Commit && cmp.Or(errs...) == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if len(c.resolved) < maxResolved {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -35,8 +36,6 @@ type txRecord struct {
 	shard    ident.ShardID
 	decision bool
 }
-
-func newRecordAges(now func() time.Time) recordAges { return recordAges{now: now} }
 
 func (s *recordAges) begin() { s.seen = make(map[txRecord]time.Time) }
 
@@ -75,16 +74,11 @@ func (c *Coordinator) Recover(ctx context.Context) error {
 	defer c.ages.end()
 	var errs []error
 	for id := ident.SystemShard; id <= c.db.Layout().Last(); id++ {
-		if c.leads(id) {
+		if Leads(c.log, id) {
 			errs = append(errs, c.recoverIntents(ctx, id))
 		}
 	}
 	return errors.Join(append(errs, c.recoverDecisions(ctx))...)
-}
-
-func (c *Coordinator) leads(id ident.ShardID) bool {
-	node, _ := c.log.Leader(id)
-	return node == c.log.Node()
 }
 
 // recoverIntents resolves a shard's intents that are older than Patience. It proposes
@@ -147,7 +141,7 @@ func (c *Coordinator) recoverDecision(ctx context.Context, d *apply.Decision) er
 		if !c.log.Holds(p.Shard) && !isEnabled(c.remote) {
 			return nil
 		}
-		if i == 0 && !c.leads(p.Shard) {
+		if i == 0 && !Leads(c.log, p.Shard) {
 			age = nonLeaderFactor * Patience
 		}
 	}
@@ -168,8 +162,5 @@ func (c *Coordinator) deleteResolved(ctx context.Context) error {
 		return nil
 	}
 	out, err := c.proposeDecision(ctx, &command.Decide{Resolved: list}, true)
-	if err == nil {
-		err = out.Err
-	}
-	return err
+	return cmp.Or(err, out.Err)
 }

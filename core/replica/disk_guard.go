@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
@@ -30,11 +31,7 @@ func (l *diskGuard) Propose(ctx context.Context, c *command.Command) (apply.Outc
 }
 
 func (l *diskGuard) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
-	more := false
-	for _, c := range cs {
-		more = more || addsUserData(c)
-	}
-	if err := l.admit(more); err != nil {
+	if err := l.admit(slices.ContainsFunc(cs, addsUserData)); err != nil {
 		return nil, err
 	}
 	return l.Log.ProposeAll(ctx, cs)

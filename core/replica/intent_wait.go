@@ -93,7 +93,7 @@ func ProposeAll(ctx context.Context, log Log, cs []*command.Command) ([]apply.Ou
 	var until time.Time
 	for failures := 1; ; failures++ {
 		outs, err := log.ProposeAll(ctx, cs)
-		if err != nil || !locked(outs) {
+		if err != nil || !slices.ContainsFunc(outs, isLocked) {
 			return outs, err
 		}
 		if until.IsZero() {
@@ -162,11 +162,4 @@ func afterPauses(cs []*command.Command, outs []apply.Outcome) []*command.Command
 	return cs
 }
 
-func locked(outs []apply.Outcome) bool {
-	for i := range outs {
-		if outs[i].Locked {
-			return true
-		}
-	}
-	return false
-}
+func isLocked(out apply.Outcome) bool { return out.Locked }

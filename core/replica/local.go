@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -42,15 +43,9 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	if o.BatchCommands == 0 {
-		o.BatchCommands = 1024
-	}
-	if o.BatchBytes == 0 {
-		o.BatchBytes = 4 << 20
-	}
-	if o.Queue == 0 {
-		o.Queue = 4096
-	}
+	o.BatchCommands = cmp.Or(o.BatchCommands, 1024)
+	o.BatchBytes = cmp.Or(o.BatchBytes, 4<<20)
+	o.Queue = cmp.Or(o.Queue, 4096)
 	if o.Publish == nil {
 		o.Publish = func(ident.ShardID, clock.Seq, []live.Change) {}
 	}
@@ -281,7 +276,7 @@ func (l *Local) Close() error {
 		return nil
 	}
 	var b store.Batch
-	l.putCeiling(&b, max(l.clock.Now(), l.machine.Last()), 1)
+	putCeiling(&b, l.node, max(l.clock.Now(), l.machine.Last()), 1, l.run)
 	return l.db.Commit(&b, true)
 }
 

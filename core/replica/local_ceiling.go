@@ -60,10 +60,6 @@ func readCeiling(db *store.DB, p store.Partition) (ceiling clock.Seq, clean bool
 	return clock.Seq(binary.BigEndian.Uint64(val)), val[8] == 1, nil
 }
 
-func (l *Local) putCeiling(b *store.Batch, s clock.Seq, clean byte) {
-	putCeiling(b, l.node, s, clean, l.run)
-}
-
 func putCeiling(b *store.Batch, node store.Partition, s clock.Seq, clean byte, run []byte) {
 	val := append(binary.BigEndian.AppendUint64(nil, uint64(s)), clean)
 	b.Put(node, []byte(keyCeiling), val)
@@ -73,7 +69,7 @@ func putCeiling(b *store.Batch, node store.Partition, s clock.Seq, clean byte, r
 // raiseCeiling adds a ceiling above used to b, and commits b durably.
 func (l *Local) raiseCeiling(b *store.Batch, used clock.Seq) error {
 	ceiling := ceilingAbove(used)
-	l.putCeiling(b, ceiling, 0)
+	putCeiling(b, l.node, ceiling, 0, l.run)
 	if err := l.db.Commit(b, true); err != nil {
 		return err
 	}
@@ -103,6 +99,6 @@ func (l *Local) renewCeiling(b *store.Batch) clock.Seq {
 	if half <= clock.Seq(l.ceiling.Load()) {
 		return 0
 	}
-	l.putCeiling(b, ceilingAbove(l.maxSeq), 0)
+	putCeiling(b, l.node, ceilingAbove(l.maxSeq), 0, l.run)
 	return ceilingAbove(l.maxSeq)
 }

@@ -46,7 +46,7 @@ func (c *Coordinator) proposeDecision(ctx context.Context, d *command.Decide, re
 	apply.Outcome, error,
 ) {
 	cmd := &command.Command{Shard: ident.SystemShard, Clock: c.clock.Now(), Decide: d}
-	if r, ok := c.remote.(decisionRelay); ok && relay && !c.leads(ident.SystemShard) {
+	if r, ok := c.remote.(decisionRelay); ok && relay && !Leads(c.log, ident.SystemShard) {
 		if out, ok := r.RelayDecision(ctx, cmd); ok {
 			return out, nil
 		}
