@@ -3,7 +3,9 @@ package raft
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -293,9 +295,7 @@ func (g *group) recordResponse(
 	g.barriers.recordSuccess(began.at)
 	var voters []uint64
 	if began.leases.needsVoters {
-		for id := range g.members() {
-			voters = append(voters, uint64(id))
-		}
+		voters = slices.Collect(maps.Keys(g.info().Replicas))
 	}
 	g.leases.endRound(began.leases, voters)
 	return true

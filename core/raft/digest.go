@@ -1,9 +1,11 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -52,10 +54,7 @@ func DigestOf(
 				err = ctx.Err()
 			}
 		}
-		if closed := it.Close(); err == nil {
-			err = closed
-		}
-		if err != nil {
+		if err = cmp.Or(err, it.Close()); err != nil {
 			return replica.Digest{}, fault.From(err)
 		}
 	}
@@ -85,14 +84,11 @@ func digestRow(dst, key, value []byte) ([]byte, error) {
 // the mark, it saves a view for Digest, so that all replicas are compared at the
 // same position. Mark fails while the cluster's command version predates marks.
 func (r *Log) Mark(ctx context.Context, s ident.ShardID) (id uint64, err error) {
-	id = newMark()
+	id = rand.Uint64()
 	out, err := r.Propose(ctx, &command.Command{
 		Shard: s, Clock: r.clock.Now(), Mark: &command.Mark{ID: id},
 	})
-	if err == nil {
-		err = out.Err
-	}
-	return id, err
+	return id, cmp.Or(err, out.Err)
 }
 
 // Digest returns the digest of this node's replica of a shard as of a mark; see

@@ -128,9 +128,7 @@ func (in *installer) finish() error {
 				return err
 			}
 		}
-		var done store.Batch
-		done.Delete(g.r.node, shardKey(keyInstalling, g.shard))
-		if err := g.r.db.Commit(&done, true); err != nil {
+		if err := g.r.clearFlag(shardKey(keyInstalling, g.shard)); err != nil {
 			return err
 		}
 		return g.reload()

@@ -3,6 +3,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -37,14 +38,14 @@ type (
 )
 
 func withDefaults(o Options) Options {
-	setDefault(&o.EntryCommands, 1024)
-	setDefault(&o.EntryBytes, 1<<20)
-	setDefault(&o.Queue, 1024)
-	setDefault(&o.SnapshotEntries, 1<<16)
-	setDefault(&o.SnapshotBytes, 64<<20)
-	setDefault(&o.RTT, 100*time.Millisecond)
-	setDefault(&o.Timeout, 5*time.Second)
-	setDefault(&o.Again, firstAttemptWait)
+	o.EntryCommands = cmp.Or(o.EntryCommands, 1024)
+	o.EntryBytes = cmp.Or(o.EntryBytes, 1<<20)
+	o.Queue = cmp.Or(o.Queue, 1024)
+	o.SnapshotEntries = cmp.Or(o.SnapshotEntries, 1<<16)
+	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, 64<<20)
+	o.RTT = cmp.Or(o.RTT, 100*time.Millisecond)
+	o.Timeout = cmp.Or(o.Timeout, 5*time.Second)
+	o.Again = cmp.Or(o.Again, firstAttemptWait)
 	if o.Publish == nil {
 		o.Publish = func(ident.ShardID, clock.Seq, []live.Change) {}
 	}
@@ -79,12 +80,6 @@ func withDefaults(o Options) Options {
 		o.OnFailed = func(error) {}
 	}
 	return o
-}
-
-func setDefault[T ~int | ~int64 | ~uint64](v *T, def T) {
-	if *v == 0 {
-		*v = def
-	}
 }
 
 // Log is the replica.Log of a cluster node. Each shard is a Raft group, of which

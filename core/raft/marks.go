@@ -2,7 +2,6 @@ package raft
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -22,8 +21,6 @@ type markKey struct {
 	shard ident.ShardID
 	id    uint64
 }
-
-func newMark() uint64 { return rand.Uint64() }
 
 // marks holds the views that the applier has saved at marks, until Log.Digest takes
 // them or they expire.

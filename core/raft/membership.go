@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Members returns the current members of a shard's group, as confirmed by a majority.
@@ -235,9 +234,7 @@ func (r *Log) StartGroup(s ident.ShardID, id replica.ReplicaID, votes bool) erro
 			"to the cluster; start it with an empty data directory", s)
 	}
 	if !votes {
-		var b store.Batch
-		b.Put(r.node, nonVotingKey(s, id), nil)
-		if err := r.db.Commit(&b, true); err != nil {
+		if err := r.setFlag(nonVotingKey(s, id)); err != nil {
 			return err
 		}
 	}
@@ -252,7 +249,7 @@ func (r *Log) FoundGroup(s ident.ShardID, members Members) error {
 	if r.replicasClosed {
 		return replica.ErrClosing
 	}
-	if left, err := r.hasLeft(s); left || err != nil {
+	if left, err := r.hasFlag(shardKey(keyLeft, s)); left || err != nil {
 		return err
 	}
 	return r.startNew(s, members)
@@ -280,9 +277,7 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 	if err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
 		return fault.Wrap(fault.Internal, err, "stop the replica of shard %d", s)
 	}
-	var b store.Batch
-	b.Put(r.node, shardKey(keyLeft, s), nil)
-	if err := r.db.Commit(&b, true); err != nil {
+	if err := r.setFlag(shardKey(keyLeft, s)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)

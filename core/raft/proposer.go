@@ -75,10 +75,7 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 		return apply.Outcome{}, err
 	}
 	<-p.done
-	if p.err != nil {
-		return apply.Outcome{}, p.err
-	}
-	return p.out, nil
+	return p.out, p.err
 }
 
 // ProposeAll implements replica.Log. Several commands are committed in two phases;

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -44,10 +45,8 @@ func (g *group) awaitsGap() bool {
 func (g *group) skipLostSeqs(ctx context.Context) error {
 	gap := &command.Command{Shard: g.shard, Clock: g.r.clock.Now(), Gap: true}
 	if gap.Version() <= g.r.machine.CommandVersion() { // an older cluster can't apply gaps
-		if out, err := g.r.propose(ctx, gap); err != nil {
-			return err
-		} else if out.Err != nil {
-			return out.Err
+		if out, err := g.r.propose(ctx, gap); err != nil || out.Err != nil {
+			return cmp.Or(err, out.Err)
 		}
 	}
 	g.skippedLost.Store(true)

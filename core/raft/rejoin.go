@@ -170,9 +170,7 @@ func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
 // restart can report the real applied index.
 func (g *group) unapplied(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	if g.rejoin.recorded.Swap(false) {
-		var b store.Batch
-		b.Delete(g.r.node, shardKey(keyRejoining, g.shard))
-		if err := g.r.db.Commit(&b, true); err != nil {
+		if err := g.r.clearFlag(shardKey(keyRejoining, g.shard)); err != nil {
 			return nil, err
 		}
 	}

@@ -1,10 +1,12 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,26 +92,15 @@ func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 				removed += n
 			}
 		}
-		if round == 0 { // files created from now on can't contain the removed entries
-			old, err = r.walFiles()
-			if err != nil {
-				return removed, err
-			}
-			continue
-		}
-		there, err := r.walFiles()
+		files, err := r.walFiles()
 		if err != nil {
 			return removed, err
 		}
-		left := make(map[string]bool)
-		for _, name := range there {
-			left[name] = true
+		if round == 0 { // files created from now on can't contain the removed entries
+			old = files
 		}
-		gone := true
-		for _, name := range old {
-			gone = gone && !left[name]
-		}
-		if gone && round > 1 {
+		isOld := func(name string) bool { return slices.Contains(old, name) }
+		if round > 1 && !slices.ContainsFunc(files, isOld) {
 			return removed, nil
 		}
 	}
@@ -119,10 +110,7 @@ func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 
 func (r *Log) proposeNoop(ctx context.Context, g *group) error {
 	out, err := replica.Propose(ctx, r, &command.Command{Shard: g.shard, Clock: r.clock.Now()})
-	if err == nil {
-		err = out.Err
-	}
-	return err
+	return cmp.Or(err, out.Err)
 }
 
 // cutAttempts bounds how often cutTo requests a snapshot. dragonboat refuses one

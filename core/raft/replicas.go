@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -57,7 +58,7 @@ func (r *Log) startGroups(ctx context.Context) error {
 		if known[s] {
 			continue
 		}
-		left, err := r.hasLeft(s)
+		left, err := r.hasFlag(shardKey(keyLeft, s))
 		switch {
 		case err != nil:
 		case left:
@@ -92,7 +93,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 			first[uint64(replica.FirstReplica(n))] = addr
 		}
 	}
-	nonVoting, err := r.isNonVoting(s, id)
+	nonVoting, err := r.hasFlag(nonVotingKey(s, id))
 	if err != nil {
 		return err
 	}
@@ -192,9 +193,7 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 				"this node already has data for shard %d; start a cluster with only this node, "+
 					"then join the other nodes to it", s)
 		}
-		var b store.Batch
-		b.Put(r.node, shardKey(keyInherited, s), nil)
-		if err := r.db.Commit(&b, true); err != nil {
+		if err := r.setFlag(shardKey(keyInherited, s)); err != nil {
 			return err
 		}
 	}
@@ -217,26 +216,32 @@ func nonVotingKey(s ident.ShardID, id replica.ReplicaID) []byte {
 	return binary.BigEndian.AppendUint64(shardKey(keyNonVoting, s), uint64(id))
 }
 
-func (r *Log) isNonVoting(s ident.ShardID, id replica.ReplicaID) (bool, error) {
+// hasFlag reports whether the node's partition has key.
+func (r *Log) hasFlag(key []byte) (bool, error) {
 	v := r.db.View()
 	defer v.Release()
-	_, found, err := v.Get(r.node, nonVotingKey(s, id))
+	_, found, err := v.Get(r.node, key)
 	return found, err
 }
 
-func (r *Log) hasLeft(s ident.ShardID) (bool, error) {
-	v := r.db.View()
-	defer v.Release()
-	_, found, err := v.Get(r.node, shardKey(keyLeft, s))
-	return found, err
+// setFlag durably adds key, without a value, to the node's partition.
+func (r *Log) setFlag(key []byte) error {
+	var b store.Batch
+	b.Put(r.node, key, nil)
+	return r.db.Commit(&b, true)
+}
+
+// clearFlag durably deletes key from the node's partition.
+func (r *Log) clearFlag(key []byte) error {
+	var b store.Batch
+	b.Delete(r.node, key)
+	return r.db.Commit(&b, true)
 }
 
 // finishInherited truncates the log of a group that was founded on existing data.
 // The log lacks that data, so a new replica must be made to start from a snapshot.
 func (r *Log) finishInherited(ctx context.Context, g *group) error {
-	v := r.db.View()
-	_, inherited, err := v.Get(r.node, shardKey(keyInherited, g.shard))
-	v.Release()
+	inherited, err := r.hasFlag(shardKey(keyInherited, g.shard))
 	if err != nil || !inherited {
 		return err
 	}
@@ -252,9 +257,7 @@ func (r *Log) finishInherited(ctx context.Context, g *group) error {
 	if err := g.cutAll(ctx); err != nil {
 		return err
 	}
-	var b store.Batch
-	b.Delete(r.node, shardKey(keyInherited, g.shard))
-	return r.db.Commit(&b, true)
+	return r.clearFlag(shardKey(keyInherited, g.shard))
 }
 
 // cutAll takes a snapshot, and waits until the entries before it are truncated.
@@ -269,18 +272,12 @@ func (g *group) cutAll(ctx context.Context) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
 	}
-	tick := time.NewTicker(retryPause)
-	defer tick.Stop()
-	for {
-		if first, _ := log.GetRange(); first > 1 {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fault.Wrap(fault.Internal, ctx.Err(), "truncate the log of shard %d", g.shard)
+	for first, _ := log.GetRange(); first <= 1; first, _ = log.GetRange() {
+		if err := retry.Sleep(ctx, retryPause); err != nil {
+			return fault.Wrap(fault.Internal, err, "truncate the log of shard %d", g.shard)
 		}
 	}
+	return nil
 }
 
 // handOver asks other nodes to take over the groups that this node leads, so that a
@@ -292,21 +289,18 @@ func (r *Log) handOver() {
 		if leader, _ := r.Leader(g.shard); leader != r.opts.Node || !g.held.Load() {
 			continue
 		}
-		for id := range g.members() {
-			if id.Node() != r.opts.Node {
+		for id := range g.info().Replicas {
+			if nodeOf(id) != r.opts.Node {
 				// If the transfer fails, the group elects a new leader anyway.
-				_ = r.host.RequestLeaderTransfer(raftShard(g.shard), uint64(id))
+				_ = r.host.RequestLeaderTransfer(raftShard(g.shard), id)
 				asked = true
 				break
 			}
 		}
 	}
-	if !asked {
-		return
+	if asked {
+		time.Sleep(3 * r.opts.RTT)
 	}
-	end := time.NewTimer(3 * r.opts.RTT)
-	defer end.Stop()
-	<-end.C
 }
 
 // retireLeases waits until no group depends on this node for a lease.
@@ -317,22 +311,11 @@ func (r *Log) retireLeases() {
 			longest = max(longest, g.leases.retire())
 		}
 	}
-	end := time.NewTimer(longest)
-	defer end.Stop()
-	<-end.C
+	time.Sleep(longest)
 }
 
-// members returns the group's voting members and their addresses, from this node's
-// local state, which may be stale.
-func (g *group) members() map[replica.ReplicaID]string {
-	all := make(map[replica.ReplicaID]string)
-	for id, addr := range g.info().Replicas {
-		all[replica.ReplicaID(id)] = addr
-	}
-	return all
-}
-
-// info returns dragonboat's description of this node's replica, or zero if there is none.
+// info returns dragonboat's description of this node's replica, or zero if there is
+// none. Its Replicas are the voting members, and may be stale.
 func (g *group) info() dragonboat.ShardInfo {
 	host := g.r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 	for _, s := range host.ShardInfoList {

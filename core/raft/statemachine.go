@@ -135,9 +135,7 @@ func (m stateMachine) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) e
 func (m stateMachine) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	err := m.g.install(r, stop)
 	if err != nil {
-		grace := time.NewTimer(workerGracePeriod)
-		defer grace.Stop()
-		<-grace.C
+		time.Sleep(workerGracePeriod)
 	}
 	return err
 }
