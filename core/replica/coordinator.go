@@ -124,6 +124,9 @@ func (c *Coordinator) commit(
 		parts[i] = command.Part{Shard: cs[i].Shard, Seq: prepared[i].Seq}
 	}
 	d, err := c.decide(finish, command.Decide{Tx: tx, Commit: true, Parts: parts})
+	if IsElsewhere(err) { // the caller would run the transaction again, on another node
+		err = fault.New(fault.NoQuorum, "%v", err)
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.NoQuorum, err, "the outcome of the transaction is unknown; "+
 			"it will either commit or roll back as a whole")

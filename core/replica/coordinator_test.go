@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -195,6 +196,27 @@ func TestCoordinator_EndsTwice(t *testing.T) {
 			t.Errorf("part %d gave %+v", i, out)
 		}
 	}
+}
+
+// leaving is a log that applies a decision, and then reports the shard as gone.
+type leaving struct{ replica.Log }
+
+func (l leaving) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
+	out, err := l.Log.Propose(ctx, c)
+	if err == nil && c.Decide != nil {
+		return apply.Outcome{}, replica.NotHere(c.Shard)
+	}
+	return out, err
+}
+
+func TestCoordinator_unknownOutcomeIsNotForwarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroups(t)
+		_, err := replica.NewCoordinator(g.db, g.m, g.clock, leaving{g.log}).Commit(t.Context(), g.everywhere("k", "x"))
+		if g.recover(); g.rows("k")[0] != "x" || replica.IsElsewhere(err) || !fault.Is(err, fault.NoQuorum) {
+			t.Errorf("got rows %v and error %v, want a commit and a NO_QUORUM that is not Elsewhere", g.rows("k"), err)
+		}
+	})
 }
 
 // TestCoordinator_Dies lets a coordinator die at each of its proposals, before or
