@@ -3,9 +3,8 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -94,10 +93,7 @@ func (c *Coordinator) commitWith(ctx context.Context, prepare proposeFunc, all [
 func (c *Coordinator) commit(
 	ctx context.Context, prepare proposeFunc, cs, withReads []*command.Command,
 ) ([]apply.Outcome, error) {
-	tx, err := c.begin()
-	if err != nil {
-		return nil, err
-	}
+	tx := command.Tx{Began: c.clock.Now(), Salt: rand.Uint64()}
 	prepared, errs := c.proposeEach(cs, func(_ int, part *command.Command) (apply.Outcome, error) {
 		p := *part
 		p.Prepare = &command.Prepare{Tx: tx}
@@ -150,14 +146,6 @@ func (c *Coordinator) commit(
 // coordinator could decide. It is Locked, so ProposeAll retries the commands.
 var abortedByRecovery = apply.Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
 	"the transaction took too long to commit and was rolled back; run it again")}
-
-func (c *Coordinator) begin() (command.Tx, error) {
-	var salt [8]byte
-	if _, err := rand.Read(salt[:]); err != nil {
-		return command.Tx{}, fault.Wrap(fault.Internal, err, "generate a transaction id")
-	}
-	return command.Tx{Began: c.clock.Now(), Salt: binary.BigEndian.Uint64(salt[:])}, nil
-}
 
 // proposeEach calls propose for all commands concurrently, and returns the results
 // in their order. It advances the clock past the seqs in the outcomes.

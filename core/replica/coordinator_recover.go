@@ -37,10 +37,6 @@ type txRecord struct {
 	decision bool
 }
 
-func (s *recordAges) begin() { s.seen = make(map[txRecord]time.Time) }
-
-func (s *recordAges) end() { s.firstSeen = s.seen }
-
 // olderThan notes that record k exists, and reports whether it was first seen at least age ago.
 func (s *recordAges) olderThan(k txRecord, age time.Duration) bool {
 	firstSeen, ok := s.firstSeen[k]
@@ -70,8 +66,7 @@ func (c *Coordinator) Run(ctx context.Context, every time.Duration, logger *slog
 // It resolves the intents on shards that this node leads, and the commit decisions
 // whose shards it can all reach. Call it periodically, and never concurrently.
 func (c *Coordinator) Recover(ctx context.Context) error {
-	c.ages.begin()
-	defer c.ages.end()
+	c.ages.firstSeen, c.ages.seen = c.ages.seen, make(map[txRecord]time.Time)
 	var errs []error
 	for id := ident.SystemShard; id <= c.db.Layout().Last(); id++ {
 		if Leads(c.log, id) {
