@@ -22,11 +22,6 @@ type leadership struct {
 	silentChecks atomic.Int32 // checks since the last contact with the leader; see contact.go
 }
 
-// hookNotifier wakes leaderLoop, which calls Options.OnLeader and Options.OnInstalled.
-type hookNotifier struct{ wake chan struct{} }
-
-func newHookNotifier() hookNotifier { return hookNotifier{wake: make(chan struct{}, 1)} }
-
 // leaderChanged returns a channel that is closed when the group next elects a
 // leader, even if that is the same node again.
 func (g *group) leaderChanged() <-chan struct{} { return g.leaderChange.Wait() }

@@ -111,7 +111,7 @@ type Log struct {
 
 	audience *replica.Audience // notified by the applier
 	applier
-	hookNotifier
+	wake   chan struct{} // wakes leaderLoop to call Options.OnLeader and OnInstalled
 	marks  marks
 	totals totals
 
@@ -153,7 +153,7 @@ func Open(
 	}
 	r := &Log{
 		opts: opts, db: db, machine: m, clock: ck, audience: replica.NewAudience(db, opts.Publish),
-		applier: newApplier(), hookNotifier: newHookNotifier(), refusing: make(chan struct{}),
+		applier: newApplier(), wake: make(chan struct{}, 1), refusing: make(chan struct{}),
 		closing: make(chan struct{}), life: context.WithoutCancel(ctx),
 	}
 	r.groups.Store(new([]*group))
