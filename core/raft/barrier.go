@@ -40,8 +40,7 @@ type pendingBarrier struct {
 	index uint64
 }
 
-// Barrier implements replica.Log. It uses a read lease if the replica holds one,
-// and otherwise a ReadIndex round.
+// Barrier implements replica.Log with a read lease, or else a ReadIndex round.
 func (r *Log) Barrier(ctx context.Context, shards ...ident.ShardID) error {
 	return r.totals.countNoQuorum(r.barrier(ctx, shards))
 }

@@ -41,8 +41,7 @@ func (g *group) compact(ctx context.Context) error {
 	if err := awaitCompaction(ctx, latest); err != nil {
 		return err
 	}
-	// dragonboat refuses if nothing was truncated since the last request, or the
-	// replica has stopped.
+	// This fails if the replica has stopped, or there is no new truncation to compact.
 	if op, err := g.r.host.RequestCompaction(raftShard(g.shard), g.replica.Load()); err == nil {
 		latest = op.ResultC()
 	}

@@ -10,9 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// entry is the payload of a Raft log entry: commands to apply in order, and a
-// ticket that identifies the proposal, so that duplicates can be skipped. See
-// docs/format/raft.md for the encoding.
+// entry is the payload of a Raft log entry: commands to apply in order, and a ticket by
+// which duplicates are detected. See docs/format/raft.md for the encoding.
 type entry struct {
 	apply.Ticket
 	commands []*command.Command

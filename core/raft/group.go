@@ -13,8 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// group is this node's state for one shard's Raft group. It exists even if the node
-// has no replica of the shard.
+// group is this node's state for a shard's Raft group, with or without a replica here.
 type group struct {
 	r       *Log
 	shard   ident.ShardID

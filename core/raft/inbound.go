@@ -62,8 +62,7 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 		return
 	}
 	if messages(batch); len(effects.acks) > 0 {
-		// The released acknowledgements come from several nodes, so this batch has
-		// no source address.
+		// These come from several nodes, so the batch has no source address.
 		messages(raftpb.MessageBatch{
 			DeploymentId: batch.DeploymentId, BinVer: batch.BinVer, Requests: effects.acks,
 		})
@@ -79,7 +78,6 @@ func (r *Log) deliverLocally(m raftpb.Message) {
 }
 
 // isBlocked reports whether to drop all traffic between two replicas of a group.
-// The arguments are dragonboat's ids.
 func (f inboundFilter) isBlocked(group, from, to uint64) bool {
 	g := f.r.group(ident.ShardID(group - 1))
 	return g == nil || nodeOf(to) != f.r.opts.Node || f.r.opts.Lost(nodeOf(from)) || g.recovering()

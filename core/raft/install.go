@@ -62,8 +62,7 @@ func (in *installer) begin() error {
 	}})
 }
 
-// clear deletes the shard's data, and returns the names of its table partitions. It
-// must run on the applier.
+// clear deletes the shard's data and returns its table partitions. It runs on the applier.
 func (g *group) clear() ([]keyspace.Name, error) {
 	v := g.r.db.View()
 	defer v.Release()

@@ -84,8 +84,7 @@ type leases struct {
 	termLeases
 }
 
-// termLeases is the lease state for the highest term in which the replica has sent
-// a message. A new term resets it.
+// termLeases is the lease state of the latest term in which the replica has sent a message.
 type termLeases struct {
 	term      uint64
 	heldUntil instant // end of this replica's lease

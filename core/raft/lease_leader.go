@@ -25,8 +25,7 @@ type followerLease struct {
 
 	ask     instant // pending request for a lease, by the follower's clock; 0 for none
 	askedAt instant // when that request arrived, by the leader's clock
-	// The follower may hold a lease until leaseEnd. Until then, no entry above
-	// max(acked, grantIndex) may commit.
+	// Until its lease ends at leaseEnd, no entry above max(acked, grantIndex) may commit.
 	leaseEnd   instant
 	grantIndex uint64
 
@@ -86,7 +85,7 @@ func (l *leases) stampLocked(m *raftpb.Message) {
 		if now < l.heldUntil && now >= f.barredUntil && l.isRecentLocked(f.askedAt, now) {
 			// The follower asked before askedAt, so its lease ends before the leader's.
 			f.leaseEnd = max(f.leaseEnd, l.heldUntil+l.tick/2)
-			f.grantIndex = max(l.leader.released, l.visible) // visible is higher if the leader was the only voter
+			f.grantIndex = max(l.leader.released, l.visible) // a sole voter releases nothing
 			note.ask, note.grant, note.index = f.ask, l.heldUntil-f.askedAt, f.grantIndex
 		}
 		f.ask = 0 // a silent follower must get no further lease

@@ -29,8 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// These types are declared in package replica, so that code which configures a Log
-// need not import dragonboat.
+// Package replica declares these types, so that their users need not import dragonboat.
 type (
 	Options = replica.GroupOptions
 	Members = replica.Members
@@ -250,8 +249,7 @@ func hostConfig(ctx context.Context, o Options) config.NodeHostConfig {
 	return config.NodeHostConfig{
 		DeploymentID: o.Cluster, NodeHostDir: o.Dir, RTTMillisecond: uint64(o.RTT.Milliseconds()),
 		RaftAddress: o.Advertise, ListenAddress: o.Listen,
-		// Our transport handles TLS, so these files are never read. Without them,
-		// dragonboat warns that TLS is off.
+		// These files are never read; they only stop dragonboat's warning that TLS is off.
 		MutualTLS: o.TLS.Server != nil, CAFile: "-", CertFile: "-", KeyFile: "-",
 		MaxSendQueueSize: maxQueue, MaxReceiveQueueSize: maxQueue,
 		Expert: config.ExpertConfig{

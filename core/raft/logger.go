@@ -88,4 +88,6 @@ type lazyMessage struct {
 	args   []any
 }
 
-func (s lazyMessage) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf(s.format, s.args...)) }
+func (m lazyMessage) LogValue() slog.Value {
+	return slog.StringValue(fmt.Sprintf(m.format, m.args...))
+}

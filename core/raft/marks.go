@@ -22,8 +22,7 @@ type markKey struct {
 	id    uint64
 }
 
-// marks holds the views that the applier has saved at marks, until Log.Digest takes
-// them or they expire.
+// marks holds the views that the applier has saved for Log.Digest; see Log.Mark.
 type marks struct {
 	added replica.News // notified when a view is added
 
@@ -75,8 +74,7 @@ func (m *marks) remove(key markKey) *store.View {
 	return nil
 }
 
-// take waits until the mark has been applied, and returns its view, which the
-// caller must release.
+// take waits for a mark to be applied, and returns its view for the caller to release.
 func (m *marks) take(ctx context.Context, key markKey) (*store.View, error) {
 	for {
 		next := m.added.Wait()

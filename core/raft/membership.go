@@ -72,9 +72,8 @@ func (r *Log) members(ctx context.Context, s ident.ShardID) (m replica.Membershi
 	return m, nil
 }
 
-// AddReplica makes node n a voting member of a group, and returns the id of its
-// replica, which that node must start with StartGroup. A non-voting member is
-// promoted, and a voting member is left unchanged.
+// AddReplica makes node n a voting member of a group, promoting it if necessary. It
+// returns the id of the replica, which that node must start with StartGroup.
 func (r *Log) AddReplica(ctx context.Context, s ident.ShardID, n ident.NodeID, addr string) (
 	replica.ReplicaID, error,
 ) {
@@ -138,8 +137,7 @@ func (r *Log) freeAddress(
 	return nil
 }
 
-// RemoveReplica removes node n from a group, if it is a member. That node must then
-// call StopGroup.
+// RemoveReplica removes node n from a group, if present. The node must then call StopGroup.
 func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
 	return r.retryGroupRequest(ctx, s, func(ctx context.Context) error {
 		m, err := r.members(ctx, s)

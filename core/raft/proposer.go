@@ -78,8 +78,7 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 	return p.out, p.err
 }
 
-// ProposeAll implements replica.Log. Several commands are committed in two phases;
-// see replica.Coordinator.
+// ProposeAll implements replica.Log by two-phase commit; see replica.Coordinator.
 func (r *Log) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
 	if len(cs) == 1 {
 		out, err := r.Propose(ctx, cs[0])
@@ -311,7 +310,7 @@ func (c *inflightEntry) proposeUntilApplied() {
 type attemptResult int
 
 const (
-	entryFinished attemptResult = iota // its proposals have their outcomes or an error
+	entryFinished attemptResult = iota // the entry's proposals have outcomes or an error
 	proposeAgain
 	deadlinePassed
 	replicaRemoved

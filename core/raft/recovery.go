@@ -131,8 +131,7 @@ func (r *Log) Recover(ctx context.Context, s ident.ShardID) error {
 	return nil
 }
 
-// foundEmpty discards this node's replica of a shard, and starts an empty group
-// with this node as its only member.
+// foundEmpty replaces this node's replica with an empty group that has no other member.
 func (r *Log) foundEmpty(ctx context.Context, g *group, id replica.ReplicaID) error {
 	if err := r.StopGroup(ctx, g.shard); err != nil {
 		return err

@@ -47,8 +47,7 @@ func (r *Log) Rejoin(ctx context.Context, s ident.ShardID, id replica.ReplicaID)
 	if g == nil || !g.isSupersededBy(uint64(id)) {
 		return nil
 	}
-	// The old replica must finish installing any snapshot, or the new one would
-	// apply entries to incomplete data.
+	// The new replica must not apply entries to a partly installed snapshot.
 	if err := g.requireNoPartialSnapshot(); err != nil {
 		return err
 	}

@@ -32,8 +32,7 @@ const (
 // applied. Above it, dragonboat temporarily refuses proposals.
 const maxUnappliedBytes = 64 << 20
 
-// startGroups restarts the node's existing replicas, and creates the missing ones
-// that Options.Groups lists.
+// startGroups restarts the node's replicas, and founds the missing ones of Options.Groups.
 func (r *Log) startGroups(ctx context.Context) error {
 	if err := r.addGroups(r.machine.LastShard()); err != nil {
 		return err

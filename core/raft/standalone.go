@@ -46,8 +46,7 @@ func (s standIn) GetConnection(context.Context, string) (raftio.IConnection, err
 	return standInConnection{s}, nil
 }
 
-// GetSnapshotConnection always fails. The stand-in acknowledges every entry, so it
-// never needs a snapshot.
+// GetSnapshotConnection fails: a stand-in acknowledges every entry, so it needs no snapshot.
 func (standIn) GetSnapshotConnection(context.Context, string) (raftio.ISnapshotConnection, error) {
 	return nil, fault.New(fault.Unsupported, "there is no other node")
 }
@@ -69,8 +68,7 @@ func (c standInConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return nil
 }
 
-// approvingResponse returns the response of a follower that accepts m. ok is false
-// if m needs no response.
+// approvingResponse returns a follower's positive response to m, if m needs one.
 func approvingResponse(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 	answer = raftpb.Message{From: m.To, To: m.From, ShardID: m.ShardID, Term: m.Term}
 	switch m.Type {

@@ -51,8 +51,7 @@ func (m stateMachine) Open(<-chan struct{}) (uint64, error) {
 	return g.openRejoined(v, index)
 }
 
-// Update applies committed entries. It returns once readers see them, and their
-// local proposers have their outcomes.
+// Update applies committed entries, and waits until they are visible to readers.
 func (m stateMachine) Update(all []statemachine.Entry) ([]statemachine.Entry, error) {
 	list, err := m.g.unapplied(all)
 	if err != nil {

@@ -166,8 +166,7 @@ func (t *transport) serve(c *nodenet.Conn) {
 	})
 }
 
-// receive does the handshake, and then reads frames until the connection ends. It
-// returns the reason for the end.
+// receive does the handshake, reads frames until the connection ends, and returns why.
 func (t *transport) receive(socket *nodenet.Conn) error {
 	var c net.Conn = socket
 	if t.tls.Server != nil {

@@ -209,9 +209,8 @@ type noPayload struct{}
 
 func (noPayload) MarshalTo([]byte) (int, error) { return 0, nil }
 
-// send buffers a frame whose payload has at most maxBytes, after waiting for space.
-// If another sender is writing, that one also writes this frame. Otherwise send
-// writes until the buffer is empty.
+// send buffers a frame with up to maxBytes of payload, after waiting for space. It then
+// writes the buffer until it is empty, unless another sender is already doing so.
 func (c *connection) send(kind byte, m framePayload, maxBytes int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

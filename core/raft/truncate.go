@@ -50,9 +50,8 @@ func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cu
 	return c, nil
 }
 
-// cutLog truncates the log in the background once it has grown enough, by
-// requesting a snapshot. Half of the entries stay, so that a replica that was
-// briefly offline can catch up without a snapshot.
+// cutLog truncates the log in the background once it has grown enough. Half of the
+// entries stay, so that a replica that was briefly offline needs no snapshot.
 func (g *group) cutLog() {
 	entries, size := g.count.Load(), g.size.Load()
 	if entries < g.r.opts.SnapshotEntries && size < g.r.opts.SnapshotBytes {

@@ -51,11 +51,9 @@ func NewCoordinator(
 }
 
 const (
-	// finishTimeout bounds the steps after the prepare, which continue even if the
-	// caller's context has ended.
+	// finishTimeout bounds the steps after the prepare, which ignore the caller's context.
 	finishTimeout = 5 * time.Second
-	// maxResolved bounds Coordinator.resolved. Recover later finds the decision
-	// records that did not fit.
+	// maxResolved bounds Coordinator.resolved. Recover deletes the records that don't fit.
 	maxResolved = 1024
 )
 

@@ -105,8 +105,7 @@ func (c *Coordinator) recoverIntents(ctx context.Context, id ident.ShardID) erro
 
 const decisionsPerRead = 256
 
-// recoverDecisions resolves the parts of old committed transactions, and then
-// deletes their decision records.
+// recoverDecisions resolves old committed transactions, and deletes their decision records.
 func (c *Coordinator) recoverDecisions(ctx context.Context) error {
 	for after := clock.Seq(0); ; {
 		v := c.db.View()

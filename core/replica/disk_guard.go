@@ -30,7 +30,9 @@ func (l *diskGuard) Propose(ctx context.Context, c *command.Command) (apply.Outc
 	return l.Log.Propose(ctx, c)
 }
 
-func (l *diskGuard) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
+func (l *diskGuard) ProposeAll(ctx context.Context, cs []*command.Command) (
+	[]apply.Outcome, error,
+) {
 	if err := l.admit(slices.ContainsFunc(cs, addsUserData)); err != nil {
 		return nil, err
 	}

@@ -14,8 +14,7 @@ import (
 // NotHere, NotLeading or AtNode, and detects it with IsElsewhere.
 type Elsewhere struct {
 	Shard ident.ShardID
-	// Leader is true if the request needs the shard's leader, and false if any node
-	// with a replica will do.
+	// Leader is true if the request needs the shard's leader, not just any replica.
 	Leader bool
 	// Node, if not 0, is the only node that can run the request. Shard is then unused.
 	Node ident.NodeID

@@ -15,8 +15,7 @@ import (
 // GroupOptions configure raft.Log, the log of a cluster node.
 type GroupOptions struct {
 	Node ident.NodeID
-	// Cluster is the cluster's id, from 0 to 2^63-1. Messages from nodes with
-	// another id are dropped.
+	// Cluster is the cluster's id, from 0 to 2^63-1. Other clusters' messages are dropped.
 	Cluster uint64
 	// Advertise is the host:port to which other nodes send Raft messages. Listen is
 	// the address to bind; "" means Advertise.
@@ -44,8 +43,7 @@ type GroupOptions struct {
 	SnapshotEntries uint64
 	SnapshotBytes   int64
 
-	// NoReadLeases makes every barrier use a ReadIndex round, and grants no leases
-	// to other nodes.
+	// NoReadLeases makes every barrier use ReadIndex, and grants no leases to other nodes.
 	NoReadLeases bool
 
 	// Alone declares that the other nodes are permanently lost. A stand-in votes for
@@ -86,8 +84,7 @@ type GroupOptions struct {
 	// FromSnapshot is set if all nodes may have been restored from older copies of
 	// their disks. Each shard then skips the seqs that it may have assigned since.
 	FromSnapshot bool
-	// Again is how long to wait for an entry to be applied before proposing it
-	// again; 0 means 1 s.
+	// Again is the wait before an unapplied entry is proposed again; 0 means 1 s.
 	Again time.Duration
 }
 

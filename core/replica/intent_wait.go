@@ -134,7 +134,8 @@ func ProposeAll(ctx context.Context, log Log, cs []*command.Command) ([]apply.Ou
 //   - Failed (any other error): after NO_QUORUM, c may still commit, so only a
 //     request id makes it safe to send again. See Log.Propose.
 //
-// core/route/write.go explains how this retry fits with the others on the path of a write.
+// In a cluster, each attempt survives a change of leader by itself; see raft.Log.
+// core/route/write.go explains how these retries fit with the others of a write.
 func Propose(ctx context.Context, log Log, c *command.Command) (apply.Outcome, error) {
 	out, err := log.Propose(ctx, c)
 	if err != nil || !out.Locked {

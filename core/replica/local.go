@@ -30,8 +30,7 @@ type Options struct {
 	// BatchCommands and BatchBytes bound one batch; 0 means 1024 and 4 MiB.
 	BatchCommands int
 	BatchBytes    int
-	// Queue bounds the commands that wait; 0 means 4096. When it is full,
-	// Propose waits.
+	// Queue bounds the waiting proposals; 0 means 4096. When it is full, Propose blocks.
 	Queue int
 	// Publish, if not nil, is called with each shard's row changes once their batch
 	// is visible. applied is the seq of the last change. It must not block.
@@ -130,8 +129,7 @@ func (p *proposal) size() (n int) {
 
 func (p *proposal) alone() bool { return p.cs[0].Alone() }
 
-// NewClock returns the node's clock, which starts above every seq that an earlier
-// run may have assigned.
+// NewClock returns the node's clock, which starts above all seqs of earlier runs.
 func NewClock(db *store.DB, wall func() time.Time) (*clock.Clock, error) {
 	p, err := db.CreatePartition(keyspace.Node)
 	if err != nil {
@@ -152,8 +150,9 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 		db: db, machine: m, clock: ck, opts: opts,
 		queue: make(chan *proposal, opts.Queue), closing: make(chan struct{}),
 		committerToken: make(chan struct{}, 1),
-		syncSlots:      make(chan struct{}, batchesSyncing), toFinisher: make(chan *inflightBatch, batchesSyncing),
-		audience: NewAudience(db, opts.Publish), large: semaphore.NewWeighted(maxLargeCost),
+		syncSlots:      make(chan struct{}, batchesSyncing),
+		toFinisher:     make(chan *inflightBatch, batchesSyncing),
+		audience:       NewAudience(db, opts.Publish), large: semaphore.NewWeighted(maxLargeCost),
 	}
 	if opts.Apart {
 		l.coordinator = NewCoordinator(db, m, ck, l)

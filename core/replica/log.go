@@ -31,8 +31,7 @@ type Log interface {
 	// The outcomes are in the order of cs. If one command is refused, none is applied.
 	// Neither method retries a Locked outcome; the functions Propose and ProposeAll do.
 	ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error)
-	// Await waits until readers on this node see shard s up to seq, or until ctx
-	// ends, whose error it then returns.
+	// Await waits until this node's readers see shard s up to seq. It fails if ctx ends first.
 	Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error
 	// Changes returns a number that grows as soon as a view shows changed rows of a shard. Rows
 	// that were read after a call are up to date for as long as it returns the same number.
@@ -41,8 +40,7 @@ type Log interface {
 	// any node acknowledged before the call. It fails with NO_QUORUM if it can't
 	// confirm that in time, and with Elsewhere for a shard that has no replica here.
 	Barrier(ctx context.Context, shards ...ident.ShardID) error
-	// Fresh reports whether this node's data of shard s is known to be stale by at
-	// most age. It does not block.
+	// Fresh reports, without blocking, whether this node's data of s is at most age old.
 	Fresh(s ident.ShardID, age time.Duration) bool
 	// Holds reports whether this node has a replica of shard s that is ready for reads.
 	Holds(s ident.ShardID) bool

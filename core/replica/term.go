@@ -46,8 +46,7 @@ func (t *Termed) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply
 	return outs, err
 }
 
-// withTerm returns a copy of c that carries t's term, or c itself if it already has
-// a term or t has none.
+// withTerm returns a copy of c with t's term, or c itself if it needs no change.
 func (t *Termed) withTerm(c *command.Command) *command.Command {
 	if t.term == 0 || c.Epoch != 0 {
 		return c

@@ -108,7 +108,7 @@ func (n *Bare) start() (*dragonboat.NodeHost, error) {
 	}
 	for g := range uint64(n.Groups) {
 		err := host.StartOnDiskReplica(members, false,
-			func(uint64, uint64) statemachine.IOnDiskStateMachine { return noopMachine{} },
+			func(uint64, uint64) statemachine.IOnDiskStateMachine { return noop{} },
 			config.Config{ReplicaID: uint64(n.Node), ShardID: g + 1, CheckQuorum: true, PreVote: true,
 				ElectionRTT: 8, HeartbeatRTT: 1})
 		if err != nil {
@@ -118,8 +118,7 @@ func (n *Bare) start() (*dragonboat.NodeHost, error) {
 	return host, nil
 }
 
-// certificate writes a self-signed certificate and its key, which are the same on
-// all nodes, and returns their paths.
+// certificate writes the self-signed certificate and key that all nodes share.
 func (n *Bare) certificate() (certFile, keyFile string, err error) {
 	seed := sha256.Sum256([]byte(n.Secret))
 	key := ed25519.NewKeyFromSeed(seed[:])
@@ -155,20 +154,20 @@ func (n *Bare) propose(host *dragonboat.NodeHost, g ident.ShardID, end time.Time
 	}
 }
 
-type noopMachine struct{}
+type noop struct{}
 
-func (noopMachine) Open(<-chan struct{}) (uint64, error) { return 0, nil }
+func (noop) Open(<-chan struct{}) (uint64, error) { return 0, nil }
 
-func (noopMachine) Update(list []statemachine.Entry) ([]statemachine.Entry, error) { return list, nil }
+func (noop) Update(list []statemachine.Entry) ([]statemachine.Entry, error) { return list, nil }
 
-func (noopMachine) Lookup(any) (any, error) { return nil, nil }
+func (noop) Lookup(any) (any, error) { return nil, nil }
 
-func (noopMachine) Sync() error { return nil }
+func (noop) Sync() error { return nil }
 
-func (noopMachine) PrepareSnapshot() (any, error) { return nil, nil }
+func (noop) PrepareSnapshot() (any, error) { return nil, nil }
 
-func (noopMachine) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return nil }
+func (noop) SaveSnapshot(any, io.Writer, <-chan struct{}) error { return nil }
 
-func (noopMachine) RecoverFromSnapshot(io.Reader, <-chan struct{}) error { return nil }
+func (noop) RecoverFromSnapshot(io.Reader, <-chan struct{}) error { return nil }
 
-func (noopMachine) Close() error { return nil }
+func (noop) Close() error { return nil }
