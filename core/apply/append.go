@@ -8,15 +8,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// appended is what an Append makes of its row.
+// appended is the result of an Append: the row's new payload, and the position of the added text.
 type appended struct {
 	payload []byte
 	piece   row.Piece
 }
 
-// extend does what the write i says, an Append, on the live record that it
-// meets. Only a record that can't be read is an error.
-func (a *admission) extend(i int, w *command.Write) (Outcome, error) {
+// computeAppend appends the text of write i to its stored row, and saves the result in a.appended.
+// An impossible append is refused in the Outcome; the error is only for an unreadable record.
+func (a *admission) computeAppend(i int, w *command.Write) (Outcome, error) {
 	if w.Tail == nil {
 		return Outcome{Err: fault.New(fault.Internal, "the append has no target column")}, nil
 	}
@@ -30,7 +30,7 @@ func (a *admission) extend(i int, w *command.Write) (Outcome, error) {
 	case err != nil:
 		return Outcome{}, fmt.Errorf("append to a row of table %d: %w", w.Table, err)
 	case !ok:
-		return reread, nil
+		return needsRowRead, nil
 	}
 	if a.appended == nil {
 		a.appended = make(map[int]appended)
@@ -39,7 +39,7 @@ func (a *admission) extend(i int, w *command.Write) (Outcome, error) {
 	return Outcome{}, nil
 }
 
-// reread is the outcome of an append that takes more than its row: there is
-// none, its text is NULL, or it is of a version in which it was no text.
-var reread = Outcome{Reread: true, Err: fault.New(fault.TransactionConflict,
+// needsRowRead refuses an append that must be planned as an update instead: the row is
+// missing, the column is NULL, or the column was not text in the row's schema version.
+var needsRowRead = Outcome{Reread: true, Err: fault.New(fault.TransactionConflict,
 	"the row must be read before it can be appended to; run the statement again")}

@@ -13,15 +13,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Apply stages commands in b that happen together or not at all, one a shard,
-// and returns what became of each, in order. v is the state before b; earlier
-// commands of b are seen through it. Refused commands leave nothing in b: the
-// reason is in the outcome of the one that was refused. An error return means
-// that the store can't be read, and the batch is to be dropped.
+// Apply stages in b a set of commands, at most one per shard, that take effect atomically, and
+// returns their outcomes in order. v is the state before b; the commands also see the earlier
+// contents of b. If one is refused or is a retry, none is staged, and only its outcome is set.
+// An error means that the store can't be read: the caller must discard b and call Reload.
 func (m *Machine) Apply(b *store.Batch, v *store.View, cs []*command.Command) ([]Outcome, error) {
 	outs := make([]Outcome, len(cs))
 	admitted := make([]admission, len(cs))
-	m.align(cs)
+	m.alignClocks(cs)
 	for i, c := range cs {
 		s, err := m.shard(c.Shard)
 		if err != nil {
@@ -38,23 +37,23 @@ func (m *Machine) Apply(b *store.Batch, v *store.View, cs []*command.Command) ([
 			continue
 		}
 		var err error
-		if outs[i], err = m.change(b, v, c, admitted[i]); err != nil {
+		if outs[i], err = m.stageCommand(b, v, c, admitted[i]); err != nil {
 			return nil, err
 		}
 	}
 	return outs, nil
 }
 
-// align gives commands that happen together one time, so that who goes back to a moment finds all
-// of them or none.
-func (m *Machine) align(cs []*command.Command) {
+// alignClocks gives the commands of an atomic set seqs in the same millisecond,
+// so that a read as of any time sees all of them or none.
+func (m *Machine) alignClocks(cs []*command.Command) {
 	if len(cs) < 2 {
 		return
 	}
 	first, rows := clock.Seq(0), 0
 	for _, c := range cs {
 		if int(c.Shard) < len(m.all()) {
-			first, rows = max(first, m.all()[c.Shard].next(c)), max(rows, len(c.Writes))
+			first, rows = max(first, m.all()[c.Shard].nextSeq(c)), max(rows, len(c.Writes))
 		}
 	}
 	if last := first + clock.Seq(rows); !last.Time().Equal(first.Time()) {
@@ -65,23 +64,22 @@ func (m *Machine) align(cs []*command.Command) {
 	}
 }
 
-// admission is what a command meets: the records under the keys of its writes, and
-// what those that append make of them.
+// admission holds the results of checking a command that are needed to stage it.
 type admission struct {
-	present []*row.Record
-	// By number of the write, nil for none.
-	appended map[int]appended
-	lost     map[int]ident.SegmentID // where rows were that are cold no more
+	// present has the stored record for each write, or nil. The maps are keyed by the same index.
+	present     []*row.Record
+	appended    map[int]appended
+	oldSegments map[int]ident.SegmentID // the segments that held the cold rows being changed
 
-	inPieces bool // no earlier release reads the store, so appends may store just their text
+	inPieces bool // no older release reads the store, so appends may store only the added text
 }
 
-// admit tells whether a command may be applied, and reads the records under
-// its keys. done is true when it is refused or was applied before.
+// admit runs all checks on a command, without staging anything. If done is true, the command
+// is refused or was applied before, and out is final. Otherwise the caller stages it with a.
 func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, a admission, done bool, err error,
 ) {
-	if out = s.outdated(c); out.Err != nil {
+	if out = s.checkEpoch(c); out.Err != nil {
 		return out, a, true, nil
 	}
 	if out = s.admitDuringSplit(c); out.Err != nil {
@@ -100,17 +98,17 @@ func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 		}
 	}
 	if c.Request != nil {
-		if out, done, err = s.repeat(b, v, c); done || err != nil {
+		if out, done, err = s.findRepeat(b, v, c); done || err != nil {
 			return out, a, done, err
 		}
 	}
-	if out = s.moved(c); out.Err != nil {
+	if out = s.checkOwners(c); out.Err != nil {
 		return out, a, true, nil
 	}
-	if out = s.locked(c); out.Err != nil {
+	if out = s.checkLocks(c); out.Err != nil {
 		return out, a, true, nil
 	}
-	if a, out, err = s.meet(b, v, c, s.next(c)); err == nil && out.Err == nil {
+	if a, out, err = s.checkWrites(b, v, c, s.nextSeq(c)); err == nil && out.Err == nil {
 		out, err = s.checkKeys(b, v, c)
 	}
 	if err == nil && out.Err == nil {
@@ -119,36 +117,36 @@ func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 	return out, a, out.Err != nil, err
 }
 
-// meet checks the preconditions of a command's writes, and returns what they meet.
-// Rows with a TTL are judged as of now.
-func (s *shard) meet(b *store.Batch, v *store.View, c *command.Command, now clock.Seq) (
+// checkWrites checks the preconditions and unique indexes of a command's writes, and
+// returns the records that they replace. Rows whose TTL has passed at now count as absent.
+func (s *shard) checkWrites(b *store.Batch, v *store.View, c *command.Command, now clock.Seq) (
 	a admission, out Outcome, err error,
 ) {
 	a.present = make([]*row.Record, len(c.Writes))
 	for i := range c.Writes {
 		w := &c.Writes[i]
-		a.present[i], out, err = s.check(b, v, w, now)
+		a.present[i], out, err = s.checkPrecondition(b, v, w, now)
 		if err == nil && out.Err == nil {
-			out = a.thaw(i, w)
+			out = a.useColdPayload(i, w)
 		}
 		if err == nil && out.Err == nil && w.Op == row.Append {
-			out, err = a.extend(i, w)
+			out, err = a.computeAppend(i, w)
 		}
 		if err != nil || out.Err != nil {
 			out.Refused = i
 			return a, out, err
 		}
 	}
-	out, err = s.unique(b, v, c, a.present, now)
+	out, err = s.checkUnique(b, v, c, a.present, now)
 	return a, out, err
 }
 
-// change stages an admitted command.
-func (m *Machine) change(
+// stageCommand adds the effects of a command that admit has accepted to b.
+func (m *Machine) stageCommand(
 	b *store.Batch, v *store.View, c *command.Command, a admission,
 ) (out Outcome, err error) {
 	s := m.all()[c.Shard]
-	if err := m.advance(b, s, c); err != nil {
+	if err := m.advanceEpoch(b, s, c); err != nil {
 		return Outcome{}, err
 	}
 	emptied, err := m.stepSplit(b, v, s, c)
@@ -161,11 +159,11 @@ func (m *Machine) change(
 	case c.Resolve != nil:
 		return s.resolve(b, v, c)
 	case c.Prepare != nil:
-		out.Seq = s.next(c)
+		out.Seq = s.nextSeq(c)
 		s.last, s.dirty = out.Seq, true
-		return out, s.hold(b, c, out.Seq)
+		return out, s.storeIntent(b, c, out.Seq)
 	case c.Journal != nil:
-		return m.keepJournal(b, s, c), nil
+		return m.maintainJournal(b, s, c), nil
 	case c.Place != nil:
 		return s.place(b, v, c)
 	case len(c.Packs) > 0:
@@ -173,17 +171,17 @@ func (m *Machine) change(
 	case c.Forget != nil:
 		return s.forget(b, v, c)
 	case c.Gap:
-		s.skipTo(b, s.next(c))
+		s.skipTo(b, s.nextSeq(c))
 		return Outcome{Seq: s.last}, nil
 	}
-	first := s.next(c)
+	first := s.nextSeq(c)
 	for _, f := range c.Fences {
-		names, err := m.raise(b, s, f, first)
+		names, err := m.applyFence(b, s, f, first)
 		if err != nil {
 			return Outcome{}, err
 		}
 		emptied = append(emptied, names...)
-		s.note(b, first, noteFenced, f.Table, "")
+		s.journalEvent(b, first, eventFenced, f.Table, "")
 	}
 	s.setIndexes(b, c.Indexes)
 	a.inPieces = m.CommandVersion() >= command.Release04
@@ -191,7 +189,7 @@ func (m *Machine) change(
 		return Outcome{}, err
 	}
 	out.Emptied, out.Cut = emptied, c.Split != nil && c.Split.Step == command.SplitCut
-	if out.Edited, out.Swapped, err = s.freeze(b, v, c, out.Seq); err != nil {
+	if out.Edited, out.Swapped, err = s.stageColdTier(b, v, c, out.Seq); err != nil {
 		return Outcome{}, err
 	}
 	if c.Trim != nil {
@@ -203,19 +201,19 @@ func (m *Machine) change(
 		if out.Trim, err = s.erase(b, v, e, out.Seq); err != nil {
 			return Outcome{}, err
 		}
-		if e.Cursor == nil && !e.Entries { // the first piece
-			s.note(b, out.Seq, noteErased, e.Table, e.User)
+		if e.Cursor == nil && !e.Entries { // the first chunk of the erasure
+			s.journalEvent(b, out.Seq, eventErased, e.Table, e.User)
 		}
 	}
 	return out, nil
 }
 
-// stageWrites stages the writes and the request of a command, whose rows get seqs
-// from first on.
+// stageWrites stages a command's rows, index entries, counters and request
+// record. The rows get consecutive seqs, starting at first.
 func (s *shard) stageWrites(
 	b *store.Batch, v *store.View, c *command.Command, a admission, first clock.Seq,
 ) (out Outcome, err error) {
-	carried, err := s.carry(b, v, c.Writes, a.present)
+	carried, err := s.trackTTLEntries(b, v, c.Writes, a.present)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -235,17 +233,17 @@ func (s *shard) stageWrites(
 		return out, nil
 	}
 	if len(c.Writes) > 0 { // a command without writes may be the record of an error
-		if err := s.rememberNumbered(b, v, c.Request); err != nil {
+		if err := s.recordNumbered(b, v, c.Request); err != nil {
 			return Outcome{}, err
 		}
 	}
-	return out, s.remember(b, v, c.Request, out.Seq)
+	return out, s.putRequest(b, v, c.Request, out.Seq)
 }
 
-// changeRows stages the writes of an admitted command, which get seqs from first
-// on.
+// changeRows stages the writes that change a row, with consecutive seqs
+// starting at first, and returns them as changes for live queries.
 func (s *shard) changeRows(
-	b *store.Batch, v *store.View, c *command.Command, a *admission, carried []carriage,
+	b *store.Batch, v *store.View, c *command.Command, a *admission, carried []ttlEntries,
 	first clock.Seq,
 ) ([]live.Change, error) {
 	lasts := lastOfRows(c.Writes)
@@ -266,7 +264,7 @@ func (s *shard) changeRows(
 		}
 		change, err := s.stage(b, s.tables[w.Table], staged)
 		if err == nil {
-			err = s.lose(b, v, w, a, i, seq)
+			err = s.releaseSegment(b, v, w, a, i, seq)
 		}
 		if err != nil {
 			return nil, err
@@ -279,12 +277,12 @@ func (s *shard) changeRows(
 // changes reports whether an operation changes its row.
 func changes(op row.Op) bool { return command.ChangesRow(op) }
 
-// next is the seq that a command begins with. It is also the time that rows of
-// streams are judged by.
-func (s *shard) next(c *command.Command) clock.Seq { return max(c.Clock, s.last+1) }
+// nextSeq returns the first seq that a command will get. Its time also decides
+// which rows have expired, so that all replicas agree.
+func (s *shard) nextSeq(c *command.Command) clock.Seq { return max(c.Clock, s.last+1) }
 
-// lastOfRows marks the last change of each user's rows of each table, where a
-// reader of those rows' history finds the end of the commit.
+// lastOfRows reports for each write whether it is the command's last change to its
+// table and owner. Readers of the history use that flag to find the end of a commit.
 func lastOfRows(writes []command.Write) []bool {
 	type rows struct {
 		table ident.TableID
@@ -305,24 +303,24 @@ func lastOfRows(writes []command.Write) []bool {
 	return lasts
 }
 
-// check tells whether a write's precondition holds. It returns the record that
-// is stored under the key now, a tombstone included. A row that has expired at
-// now counts as none.
-func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock.Seq) (
+// checkPrecondition checks a write's schema version and expected seq. It
+// returns the record under the write's key, which may be a tombstone, or nil. A
+// row that has expired at now counts as absent.
+func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Write, now clock.Seq) (
 	*row.Record, Outcome, error,
 ) {
 	t := s.tables[w.Table]
 	if (t != nil || w.Table == 0) && (w.Op == command.MarkRead || w.Op == command.Unread) {
-		return nil, Outcome{}, nil // an intent does not lock this table's schema
+		return nil, Outcome{}, nil // no schema check: an intent doesn't lock this table's schema
 	}
 	if t == nil || t.fence.Dropped || w.Schema < t.fence.Min {
-		return nil, replan, nil
+		return nil, staleSchema, nil
 	}
 	if w.Op == command.Refer || w.Op == command.Count || w.Op == command.Unchanged {
 		return nil, Outcome{}, nil // see checkKeys and checkReads
 	}
 	if w.Op == row.Insert && w.Expect == 0 {
-		if none, err := s.above(v, t, w); none || err != nil {
+		if none, err := s.isAboveMaxKey(v, t, w); none || err != nil {
 			return nil, Outcome{}, err
 		}
 	}
@@ -333,19 +331,19 @@ func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock
 	var present *row.Record
 	live := clock.Seq(0)
 	if found {
-		kept := rec // most inserts find none
+		kept := rec // copy here, so that only a hit allocates
 		present = &kept
-		if t.lives(rec, now) {
+		if t.isLive(rec, now) {
 			live = rec.Seq
 		}
 	}
 	switch {
 	case w.Op == row.Append && w.Expect == 0 && live == 0:
-		return nil, reread, nil
+		return nil, needsRowRead, nil
 	case live == w.Expect, w.Op == row.Append && w.Expect == 0:
 		return present, Outcome{}, nil
 	case w.Op == command.Fill:
-		return nil, Outcome{}, nil // it was changed, with its entries
+		return nil, Outcome{}, nil // skip it: the write that changed the row has indexed it
 	case w.Expect == 0:
 		return nil, Outcome{Err: fault.New(fault.DuplicateKey,
 			"a row with this primary key was written concurrently")}, nil
@@ -354,16 +352,16 @@ func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock
 		"another write changed the same row; run it again")}, nil
 }
 
-// replan is the outcome of a write for a table as it is no more.
-var replan = Outcome{Stale: true, Err: fault.New(fault.TransactionConflict,
+// staleSchema refuses a write to a table that is unknown, dropped, or altered since it was planned.
+var staleSchema = Outcome{Stale: true, Err: fault.New(fault.TransactionConflict,
 	"the table's schema changed while the statement ran; run it again")}
 
-// lives reports whether a record is a row that has not expired at now.
-func (t *tableState) lives(rec row.Record, now clock.Seq) bool {
+// isLive reports whether a record is neither a tombstone nor expired at now.
+func (t *tableState) isLive(rec row.Record, now clock.Seq) bool {
 	return !rec.Deleted && rec.Seq >= clock.ExpiredBelow(now.Time(), t.fence.TTL)
 }
 
-// write returns a command's write as it is staged.
+// write converts w, the command's write number i, to the form that the table stores.
 func (a *admission) write(i int, w *command.Write, seq clock.Seq, last bool) table.Write {
 	tw := table.Write{
 		User: w.User, PK: w.PK, Op: w.Op, Seq: seq, Last: last, Present: a.present[i],
@@ -379,13 +377,13 @@ func (a *admission) write(i int, w *command.Write, seq clock.Seq, last bool) tab
 	return tw
 }
 
-// stage writes one row with its history and returns it as a change.
+// stage adds one row and its history entry to b, and returns the change for live queries.
 func (s *shard) stage(b *store.Batch, t *tableState, w table.Write) (live.Change, error) {
 	c := live.Change{Table: t.fence.Table, User: w.User, Op: w.Op, Seq: w.Seq, Last: w.Last, PK: w.PK}
 	if w.Present != nil && !w.Present.Deleted {
 		c.Old = w.Present
 	}
-	if w.Op == row.Insert && c.Old != nil { // it has expired
+	if w.Op == row.Insert && c.Old != nil { // the insert replaces an expired row
 		old := *w.Present
 		c.Old, c.Expired = &old, true
 		w.Present.Deleted = true
@@ -397,9 +395,9 @@ func (s *shard) stage(b *store.Batch, t *tableState, w table.Write) (live.Change
 	}
 	t.delta += delta
 	s.touched[t] = struct{}{}
-	s.enter(b, w.Seq, t.fence.Table, w.User)
+	s.journalChange(b, w.Seq, t.fence.Table, w.User)
 	if w.Present == nil {
-		s.rose(t.fence.Table, w.User, w.PK)
+		s.raiseMaxKey(t.fence.Table, w.User, w.PK)
 	}
 	if w.Op != row.Delete {
 		c.New = &row.Record{Seq: w.Seq, Schema: w.Schema, Codec: w.Codec, Payload: w.Payload,
@@ -408,8 +406,8 @@ func (s *shard) stage(b *store.Batch, t *tableState, w table.Write) (live.Change
 	return c, nil
 }
 
-// trim removes history, of a stream table what has expired at now with it: those rows are
-// changes.
+// trim removes a chunk of a table's old history. In a table with a TTL it also evicts
+// the rows that have expired at now, and returns them as changes for live queries.
 func (s *shard) trim(b *store.Batch, v *store.View, c *command.Trim, now clock.Seq) (
 	out Trimmed, gone []live.Change, err error,
 ) {
@@ -422,7 +420,7 @@ func (s *shard) trim(b *store.Batch, v *store.View, c *command.Trim, now clock.S
 		return out, nil, err
 	}
 	seq := now
-	now = s.oldest(now) // what is prepared needs the rows that it has met
+	now = s.oldestIntentSeq(now) // keep the rows that were live when an intent was prepared
 	below, rows := min(c.Below, clock.ExpiredBelow(now.Time(), t.fence.TTL)), 0
 	out.Cursor, out.Done, out.Removed, rows, err = t.table.Evict(v, b, c.Cursor, below, c.Limit,
 		func(user ident.UserID, pk []byte, old row.Record) {
@@ -437,7 +435,7 @@ func (s *shard) trim(b *store.Batch, v *store.View, c *command.Trim, now clock.S
 	return out, gone, err
 }
 
-// erase removes what a user has in a table.
+// erase removes one chunk of a user's data from a table.
 func (s *shard) erase(b *store.Batch, v *store.View, c *command.Erase, seq clock.Seq) (
 	Trimmed, error,
 ) {

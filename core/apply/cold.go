@@ -11,32 +11,33 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// thaw gives the record that write i changes its payload, if that is cold.
-func (a *admission) thaw(i int, w *command.Write) Outcome {
+// useColdPayload fills in the old payload from w.Old if write i changes a cold row, because apply
+// never reads segments. It refuses the write if w.Old is missing, and any append to a cold row.
+func (a *admission) useColdPayload(i int, w *command.Write) Outcome {
 	present := a.present[i]
 	switch {
 	case present == nil || !present.Cold || !changes(w.Op):
 		return Outcome{}
 	case w.Old == nil || w.Op == row.Append:
-		return cold
+		return needsColdRow
 	}
-	if a.lost == nil {
-		a.lost = make(map[int]ident.SegmentID)
+	if a.oldSegments == nil {
+		a.oldSegments = make(map[int]ident.SegmentID)
 	}
-	a.lost[i] = present.Place().Segment
+	a.oldSegments[i] = present.Place().Segment
 	*present = present.Thaw(w.Old.Schema, w.Old.Codec, w.Old.Payload)
 	return Outcome{}
 }
 
-// cold is the outcome of a change of a cold row by who has not read it.
-var cold = Outcome{Reread: true, Err: fault.New(fault.TransactionConflict,
+// needsColdRow refuses a change to a cold row that does not carry the row's old payload.
+var needsColdRow = Outcome{Reread: true, Err: fault.New(fault.TransactionConflict,
 	"the row moved to the cold tier while the statement ran; run the statement again")}
 
-// lose stages that the record of write i does not point to a segment any more.
-func (s *shard) lose(
+// releaseSegment records that a segment has one live row less, if write i has changed a cold row.
+func (s *shard) releaseSegment(
 	b *store.Batch, v *store.View, w *command.Write, a *admission, i int, seq clock.Seq,
 ) error {
-	id, ok := a.lost[i]
+	id, ok := a.oldSegments[i]
 	if !ok {
 		return nil
 	}
@@ -47,9 +48,9 @@ func (s *shard) lose(
 	return nil
 }
 
-// freeze stages what a command does in the cold tier. A table that is not there
-// has none.
-func (s *shard) freeze(
+// stageColdTier stages a command's changes to segments, and its swaps of hot rows for pointers
+// into segments. It returns the number of each that took effect, and skips dropped tables.
+func (s *shard) stageColdTier(
 	b *store.Batch, v *store.View, c *command.Command, seq clock.Seq,
 ) (edited, swapped int, err error) {
 	for i := range c.Segments {
@@ -71,7 +72,7 @@ func (s *shard) freeze(
 		if t == nil || t.fence.Dropped {
 			continue
 		}
-		n, err := t.table.Swap(v, b, s.unlocked(c.Swaps[i]), seq)
+		n, err := t.table.Swap(v, b, s.withoutLockedRows(c.Swaps[i]), seq)
 		if err != nil {
 			return 0, 0, fmt.Errorf("partition %s: %w", t.table.Part.Name, err)
 		}

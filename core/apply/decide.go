@@ -8,21 +8,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Decision is what was decided of a transaction.
+// Decision is the verdict on a cross-shard transaction: commit or abort.
 type Decision struct {
 	Tx     command.Tx
 	Commit bool
-	Parts  []command.Part // of a commit
-	// Forgotten says that the transaction is too old to have a record. It was not
-	// committed, unless all its parts have been resolved.
+	Parts  []command.Part // the shards and the seqs of their prepares; only for a commit
+	// Forgotten is set if the transaction is too old to have a stored decision. Either
+	// it was aborted, or it was committed and is already resolved on all of its shards.
 	Forgotten bool
 }
 
-// decide stages a decision, unless there is one. Who comes too late for either is
-// told of an abort, which then needs no record: what was committed has one until
-// all parts are resolved.
+// decide stores a transaction's decision unless it has one, and returns the one that
+// is in force. An expired transaction without a decision is reported as Forgotten, and
+// needs no record: a decision to commit is kept until all shards have resolved it.
 func (s *shard) decide(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
-	d, out := c.Decide, Outcome{Seq: s.next(c)}
+	d, out := c.Decide, Outcome{Seq: s.nextSeq(c)}
 	for _, tx := range d.Resolved {
 		b.Delete(s.part, decisionKey(tx))
 	}
@@ -35,7 +35,7 @@ func (s *shard) decide(b *store.Batch, v *store.View, c *command.Command) (Outco
 		if out.Decision, err = parseDecision(d.Tx, val); err != nil {
 			return Outcome{}, err
 		}
-	case outlived(d.Tx, out.Seq), d.Tx == command.Tx{}:
+	case txExpired(d.Tx, out.Seq), d.Tx == command.Tx{}:
 		out.Decision = &Decision{Tx: d.Tx, Forgotten: true}
 	default:
 		out.Decision = &Decision{Tx: d.Tx, Commit: d.Commit, Parts: d.Parts}
@@ -45,12 +45,12 @@ func (s *shard) decide(b *store.Batch, v *store.View, c *command.Command) (Outco
 	return out, s.forgetAborts(b, v)
 }
 
-// forgetAtOnce bounds the old decisions that a command looks at.
+// forgetAtOnce limits the old decisions that one call of forgetAborts examines.
 const forgetAtOnce = 16
 
-// forgetAborts removes a few decisions to abort that nobody can contradict any more.
+// forgetAborts deletes a few decisions to abort whose transactions are too old to be committed.
 func (s *shard) forgetAborts(b *store.Batch, v *store.View) error {
-	it := v.Scan(s.part, store.Range{Lo: []byte(keyDecision), Hi: s.outlivedKey(keyDecision)})
+	it := v.Scan(s.part, store.Range{Lo: []byte(keyDecision), Hi: s.firstUnexpiredKey(keyDecision)})
 	defer it.Close()
 	for n := 0; n < forgetAtOnce && it.Next(); n++ {
 		if val := it.Value(); len(val) > 1 && val[1] == 0 {
@@ -86,8 +86,8 @@ var errDecision = fault.New(fault.Corruption,
 
 func decisionKey(tx command.Tx) []byte { return append([]byte(keyDecision), tx.Key()...) }
 
-// Decisions returns up to limit decisions that stand, the oldest first, which begin
-// behind after. It is safe for concurrent use.
+// Decisions returns up to limit stored decisions, oldest first, for
+// transactions that began after the given seq. It is safe for concurrent use.
 func (m *Machine) Decisions(v *store.View, after clock.Seq, limit int) (
 	list []Decision, err error,
 ) {

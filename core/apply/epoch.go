@@ -10,9 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// outdated refuses work in the background of a leader that was followed by
-// another.
-func (s *shard) outdated(c *command.Command) Outcome {
+// checkEpoch refuses a background command from a former leader, once the shard
+// has applied one from a later leader.
+func (s *shard) checkEpoch(c *command.Command) Outcome {
 	if c.Epoch == 0 || c.Epoch >= s.epoch {
 		return Outcome{}
 	}
@@ -20,8 +20,8 @@ func (s *shard) outdated(c *command.Command) Outcome {
 		"another node has taken over this work and will continue it")}
 }
 
-// advance notes the epoch and the barrier of an admitted command.
-func (m *Machine) advance(b *store.Batch, s *shard, c *command.Command) error {
+// advanceEpoch stores an admitted command's epoch and command format (Barrier), if they are higher.
+func (m *Machine) advanceEpoch(b *store.Batch, s *shard, c *command.Command) error {
 	if c.Epoch > s.epoch {
 		s.epoch = c.Epoch
 		b.Put(s.part, []byte(keyEpoch), binary.BigEndian.AppendUint64(nil, c.Epoch))
@@ -29,7 +29,7 @@ func (m *Machine) advance(b *store.Batch, s *shard, c *command.Command) error {
 	if s.id != ident.SystemShard || c.Barrier <= m.CommandVersion() {
 		return nil
 	}
-	if err := m.readable(c.Barrier); err != nil {
+	if err := m.checkReadable(c.Barrier); err != nil {
 		return err
 	}
 	m.barrier.Store(uint32(c.Barrier))
@@ -37,21 +37,21 @@ func (m *Machine) advance(b *store.Batch, s *shard, c *command.Command) error {
 	return nil
 }
 
-// readable refuses a barrier that allows what this build can't read.
-func (m *Machine) readable(barrier command.Version) error {
-	if barrier <= m.reads {
+// checkReadable fails if the cluster may propose commands in a format that this build can't read.
+func (m *Machine) checkReadable(barrier command.Version) error {
+	if barrier <= m.maxVersion {
 		return nil
 	}
 	return fault.New(fault.Unsupported, "the data uses features of a newer release (command "+
 		"format %d, but this release reads formats up to %d); upgrade this node, or restore a "+
-		"backup from before the upgrade into an empty data directory", barrier, m.reads)
+		"backup from before the upgrade into an empty data directory", barrier, m.maxVersion)
 }
 
-// Limit has the machine read commands up to v only, as a build from before does. It is
-// for tests of upgrades, and called before anything is applied.
+// Limit makes the machine accept command formats only up to v, like an older
+// release. It is for upgrade tests, and must be called before anything is applied.
 func (m *Machine) Limit(v command.Version) error {
-	m.reads = v
-	return m.readable(m.CommandVersion())
+	m.maxVersion = v
+	return m.checkReadable(m.CommandVersion())
 }
 
 // CommandVersion returns the newest command format that may be proposed, according to this
@@ -63,11 +63,11 @@ func (m *Machine) CommandVersion() command.Version { return command.Version(m.ba
 // Deprecated: use [Machine.CommandVersion].
 func (m *Machine) Barrier() command.Version { return m.CommandVersion() }
 
-// ForgetEpoch removes the epoch from the partition of a shard whose cluster is no more. The terms
-// of a new cluster start again at 1, and would be refused.
+// ForgetEpoch deletes a shard's epoch when its node is taken out of a cluster. The terms of
+// a new cluster start again at 1, so its background commands would otherwise be refused.
 func ForgetEpoch(b *store.Batch, shard store.Partition) { b.Delete(shard, []byte(keyEpoch)) }
 
-// loadEpoch reads a shard's epoch and, of the system shard, the barrier.
+// loadEpoch loads a shard's epoch and, for the system shard, the newest allowed command format.
 func (m *Machine) loadEpoch(v *store.View, s *shard) error {
 	val, found, err := v.Get(s.part, []byte(keyEpoch))
 	if err != nil {
@@ -87,7 +87,7 @@ func (m *Machine) loadEpoch(v *store.View, s *shard) error {
 		return err
 	}
 	m.barrier.Store(uint32(barrier))
-	return m.readable(barrier)
+	return m.checkReadable(barrier)
 }
 
 func storedBarrier(v *store.View, system store.Partition) (command.Version, error) {

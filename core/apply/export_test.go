@@ -3,6 +3,6 @@ package apply
 // RememberUsers has shards remember the highest keys of n users.
 func RememberUsers(m *Machine, n int) {
 	for _, s := range m.all() {
-		s.tops.known.Resize(n)
+		s.maxKeys.known.Resize(n)
 	}
 }

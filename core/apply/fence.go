@@ -13,10 +13,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// raise makes a fence known. A lower minimum than the present one is no change.
-// The history of a table that is new on the shard begins behind seq. It returns
-// the table's partition when that is empty from now on.
-func (m *Machine) raise(b *store.Batch, s *shard, f command.Fence, seq clock.Seq) (
+// applyFence creates, alters or drops a table on a shard. It never lowers the
+// minimum schema version. A new table's history begins after seq. If the fence
+// empties the table, it returns its partition.
+func (m *Machine) applyFence(b *store.Batch, s *shard, f command.Fence, seq clock.Seq) (
 	emptied []keyspace.Name, err error,
 ) {
 	known := s.tables[f.Table]
@@ -32,7 +32,7 @@ func (m *Machine) raise(b *store.Batch, s *shard, f command.Fence, seq clock.Seq
 	case f.Dropped:
 		if known != nil && !known.fence.Dropped {
 			delete(s.touched, known)
-			// The count is not kept from now on, and must not depend on where this batch began.
+			// A dropped table isn't counted. Store 0, so that the value doesn't depend on batching.
 			if err := known.table.PutCount(b, 0); err != nil {
 				return nil, err
 			}
@@ -54,9 +54,8 @@ func (m *Machine) raise(b *store.Batch, s *shard, f command.Fence, seq clock.Seq
 	return emptied, nil
 }
 
-// DropEmptied drops the names of partitions that outcomes have emptied. It is called
-// with what a batch has applied, once that is visible. What it leaves when it
-// fails, or when the process ends before, Open drops.
+// DropEmptied removes the partitions in Outcome.Emptied. Call it once their batch
+// is committed. If it fails or the process ends first, the next Open removes them.
 func DropEmptied(db *store.DB, outs []Outcome) (err error) {
 	for i := range outs {
 		for _, name := range outs[i].Emptied {
@@ -66,7 +65,7 @@ func DropEmptied(db *store.DB, outs []Outcome) (err error) {
 	return err
 }
 
-func (m *Machine) dropLeft() error {
+func (m *Machine) dropEmptiedTables() error {
 	for _, s := range m.all() {
 		for _, t := range s.tables {
 			if !t.fence.Emptied {
@@ -80,8 +79,7 @@ func (m *Machine) dropLeft() error {
 	return nil
 }
 
-// Partitions returns the partitions of the tables that the shard whose state is in p
-// has as of a view.
+// Partitions returns the partitions of a shard's tables in v. p is the shard's own partition.
 func Partitions(v *store.View, p store.Partition) (names []keyspace.Name, err error) {
 	fences, err := Fences(v, p)
 	for _, f := range fences {
@@ -97,12 +95,12 @@ func fenceKey(t ident.TableID) []byte {
 }
 
 const (
-	fenceFormat = 3
-	fenceStays  = 2 // never emptied
-	fencePlain  = 1 // without TTL either
+	fenceFormat  = 3
+	fenceFormat2 = 2 // has no fateEmptied
+	fenceFormat1 = 1 // has neither fateEmptied nor a TTL
 )
 
-// What became of a fence's table.
+// The second byte of a stored fence, which is 0 while its table exists.
 const (
 	fateDropped = 1
 	fateEmptied = 2
@@ -123,8 +121,8 @@ func appendFence(dst []byte, f command.Fence) []byte {
 }
 
 func parseFence(b []byte) (command.Fence, error) {
-	plain := len(b) >= 10 && b[0] == fencePlain
-	if !plain && (len(b) < 18 || b[0] < fenceStays || b[0] > fenceFormat) {
+	plain := len(b) >= 10 && b[0] == fenceFormat1
+	if !plain && (len(b) < 18 || b[0] < fenceFormat2 || b[0] > fenceFormat) {
 		return command.Fence{}, fault.New(fault.Corruption,
 			"a fence record is damaged or has a newer format")
 	}
@@ -142,4 +140,15 @@ func parseFence(b []byte) (command.Fence, error) {
 		return command.Fence{}, fault.New(fault.Corruption, "a fence record is damaged")
 	}
 	return f, nil
+}
+
+// Told returns a table's current fence in v. p is the shard's own partition. ok is false
+// if the shard has never had a fence for the table, and so does not have the table.
+func Told(v *store.View, p store.Partition, t ident.TableID) (f command.Fence, ok bool, err error) {
+	val, found, err := v.Get(p, fenceKey(t))
+	if err != nil || !found {
+		return command.Fence{}, false, err
+	}
+	f, err = parseFence(val)
+	return f, err == nil, err
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// forget removes keys that no row needs, and replaces records and the origins of changes.
+// forget applies a command.Forget, which erases traces of a user: it deletes the listed
+// keys, or replaces the record or the change's origin that is stored under them.
 func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
-	out := Outcome{Seq: s.next(c)}
+	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
-	clear(s.journal.names) // some may be among the keys; to enter a name again changes nothing
+	clear(s.journal.parts) // the cached entries may be among the deleted keys
 	s.journal.last = rowsOf{}
 	for _, k := range c.Forget.Keys {
 		part := s.part
@@ -48,7 +49,7 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 			return out, err
 		}
 		if old.Cold {
-			continue // a flush has moved it meanwhile, and the segment counts this pointer
+			continue // flushed meanwhile; the segment's row count includes this pointer
 		}
 		if next, err := row.ParseRecord(k.Record); err == nil && next.Seq == old.Seq {
 			b.Put(part, k.Key, k.Record)
@@ -57,7 +58,8 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 	return out, nil
 }
 
-// replaceOrigin gives a stored change entry the origin in k.Record, which has no label.
+// replaceOrigin replaces the origin of a stored change with the unlabelled one
+// in k.Record, and removes the change from the index of labels.
 func replaceOrigin(b *store.Batch, part store.Partition, k command.Forgotten, stored []byte) error {
 	owner, seq, keyErr := row.SplitChangeKey(k.Key)
 	change, err := row.ParseChange(stored)
@@ -73,12 +75,12 @@ func replaceOrigin(b *store.Batch, part store.Partition, k command.Forgotten, st
 	return nil
 }
 
-// Naming returns the keys of a shard's own partition that name a user: results of requests that
-// the user has sent, or somebody for them, or that name the user, and names in the journal. A
-// command.Forget may remove them.
+// Naming returns the keys in a shard's own partition that mention a user, for a
+// command.Forget to remove: the records of requests that were sent by or for
+// the user or whose result mentions them, and the user's journal entries.
 func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte, err error) {
 	gone := make(map[string]bool)
-	err = each(v, p, keyRequest, func(key, val []byte) error {
+	err = scanPrefix(v, p, keyRequest, func(key, val []byte) error {
 		id := string(key[len(keyRequest):])
 		r, err := parseRequest(val)
 		if sentBy(id, user) || err == nil && mention.InResult(r.result, user) {
@@ -89,7 +91,7 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 	if err != nil {
 		return nil, err
 	}
-	err = each(v, p, keyExpiry, func(key, _ []byte) error {
+	err = scanPrefix(v, p, keyExpiry, func(key, _ []byte) error {
 		id := string(key[min(len(keyExpiry)+8, len(key)):])
 		if gone[id] || sentBy(id, user) {
 			keys = append(keys, append([]byte(nil), key...))
@@ -99,10 +101,10 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 	if err != nil {
 		return nil, err
 	}
-	if err := each(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
+	if err := scanPrefix(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
 		return nil, err
 	}
-	err = each(v, p, keyName, func(key, _ []byte) error {
+	err = scanPrefix(v, p, keyEntry, func(key, _ []byte) error {
 		if owner, ok := ownerIn(key); ok && owner == user {
 			keys = append(keys, append([]byte(nil), key...))
 		}
@@ -114,13 +116,13 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 // RequestsOf returns the keys of a shard's own partition that hold the results of requests sent by
 // or for a user. A command.Forget may remove them.
 func RequestsOf(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte, err error) {
-	if err := each(v, p, keyRequest, collectSentBy(user, len(keyRequest), &keys)); err != nil {
+	if err := scanPrefix(v, p, keyRequest, collectSentBy(user, len(keyRequest), &keys)); err != nil {
 		return nil, err
 	}
-	if err := each(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
+	if err := scanPrefix(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
 		return nil, err
 	}
-	err = each(v, p, keyExpiry, collectSentBy(user, len(keyExpiry)+8, &keys))
+	err = scanPrefix(v, p, keyExpiry, collectSentBy(user, len(keyExpiry)+8, &keys))
 	return keys, err
 }
 
@@ -134,15 +136,15 @@ func collectSentBy(user ident.UserID, idOffset int, keys *[][]byte) func(key, _ 
 	}
 }
 
-// sentBy reports whether the id of a request begins with a user: caller, or whom they act for.
+// sentBy reports whether a request id names user as its caller, or as the user acted for.
 func sentBy(id string, user ident.UserID) bool {
 	caller, rest, _ := strings.Cut(id, "\x00")
 	as, _, _ := strings.Cut(rest, "\x00")
 	return caller == string(user) || as == string(user)
 }
 
-// ownerIn returns whom a name in the journal is about. One that does not read is left to those who
-// follow the journal.
+// ownerIn returns the owner in a journal key, or false if the key is damaged.
+// Readers of the journal report such damage.
 func ownerIn(key []byte) (ident.UserID, bool) {
 	e, err := parseEntry(key)
 	return e.Owner, err == nil

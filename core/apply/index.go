@@ -16,34 +16,34 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Violation is a value that a unique index has already.
+// Violation describes a duplicate value in a unique index.
 type Violation struct {
 	Table   ident.TableID
 	Index   ident.IndexID
 	Columns []byte // the encoded value
-	Owner   []byte // primary key of the row that has it
-	Writer  []byte // primary key of the row that was to get it
+	Owner   []byte // primary key of the row that already has the value
+	Writer  []byte // primary key of the row whose write was refused
 	// User owns both rows. It is "" in a table that has no owners, and from a node of release 0.5.
 	User ident.UserID
 }
 
-// Entries are judged and moved for a command as a whole: what one write
-// removes another may add, so rows can exchange their values.
+// Index entries are checked and updated for a command as a whole. One write may
+// add an entry that another removes, so two rows can swap their unique values.
 
-// holder says which row has a unique entry, or is to get it.
-type holder struct {
+// tableKey identifies a row or an index entry by its table and its key in that table's partition.
+type tableKey struct {
 	table ident.TableID
-	key   string // of the entry
+	key   string
 }
 
-// unique refuses a command that gives two rows the same unique entry. REQUIRES:
-// the writes' preconditions hold; present has a record for each Fill that
-// counts.
-func (s *shard) unique(b *store.Batch, v *store.View, c *command.Command,
+// checkUnique refuses a command that would give two rows the same value in a unique index.
+//
+// REQUIRES: the writes' preconditions hold, and present[i] is nil for each Fill to skip.
+func (s *shard) checkUnique(b *store.Batch, v *store.View, c *command.Command,
 	present []*row.Record, now clock.Seq,
 ) (Outcome, error) {
-	var claimed map[holder][]byte // -> primary key of the new owner
-	var freed map[holder]bool     // by their owners; made when it is asked for
+	var claimed map[tableKey][]byte // entry -> primary key of the write that adds it
+	var freed map[tableKey]bool     // the result of freedBy, computed on first use
 	for i := range c.Writes {
 		w := &c.Writes[i]
 		if w.Op == command.Fill && present[i] == nil {
@@ -53,17 +53,17 @@ func (s *shard) unique(b *store.Batch, v *store.View, c *command.Command,
 			if !e.Unique {
 				continue
 			}
-			h := holder{w.Table, string(e.Key(w.User, nil))}
+			h := tableKey{w.Table, string(e.Key(w.User, nil))}
 			if first, ok := claimed[h]; ok && !bytes.Equal(first, w.PK) {
 				return violated(w, e, first), nil
 			}
 			if len(c.Writes) > 1 {
 				if claimed == nil {
-					claimed = make(map[holder][]byte)
+					claimed = make(map[tableKey][]byte)
 				}
 				claimed[h] = w.PK
 			}
-			owner, found, err := s.owner(b, v, w, e, now)
+			owner, found, err := s.entryOwner(b, v, w, e, now)
 			if err != nil {
 				return Outcome{}, err
 			}
@@ -73,7 +73,7 @@ func (s *shard) unique(b *store.Batch, v *store.View, c *command.Command,
 			if freed == nil {
 				freed = freedBy(c.Writes)
 			}
-			if !freed[holder{w.Table, h.key + string(owner)}] {
+			if !freed[tableKey{w.Table, h.key + string(owner)}] {
 				return violated(w, e, owner), nil
 			}
 		}
@@ -81,9 +81,8 @@ func (s *shard) unique(b *store.Batch, v *store.View, c *command.Command,
 	return Outcome{}, nil
 }
 
-// owner returns the primary key of the row that has a unique entry. One that has
-// expired has given it up.
-func (s *shard) owner(b *store.Batch, v *store.View, w *command.Write, e row.Entry,
+// entryOwner returns the primary key of the row that has a unique entry. Expired rows don't count.
+func (s *shard) entryOwner(b *store.Batch, v *store.View, w *command.Write, e row.Entry,
 	now clock.Seq,
 ) (pk []byte, found bool, err error) {
 	t := s.tables[w.Table]
@@ -91,7 +90,7 @@ func (s *shard) owner(b *store.Batch, v *store.View, w *command.Write, e row.Ent
 	if err == nil && found && t.fence.TTL > 0 {
 		var rec row.Record
 		rec, found, err = t.table.Present(v, b, w.User, pk)
-		found = found && t.lives(rec, now)
+		found = found && t.isLive(rec, now)
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("partition %s: %w", t.table.Part.Name, err)
@@ -99,15 +98,14 @@ func (s *shard) owner(b *store.Batch, v *store.View, w *command.Write, e row.Ent
 	return pk, found, nil
 }
 
-// freedBy returns the unique entries that writes remove, with the rows that
-// give them up.
-func freedBy(writes []command.Write) map[holder]bool {
-	freed := make(map[holder]bool)
+// freedBy returns the unique entries that writes remove. Each key ends with the row's primary key.
+func freedBy(writes []command.Write) map[tableKey]bool {
+	freed := make(map[tableKey]bool)
 	for i := range writes {
 		w := &writes[i]
 		for _, e := range w.Remove {
 			if e.Unique {
-				freed[holder{w.Table, string(e.Key(w.User, nil)) + string(w.PK)}] = true
+				freed[tableKey{w.Table, string(e.Key(w.User, nil)) + string(w.PK)}] = true
 			}
 		}
 	}
@@ -123,16 +121,16 @@ func violated(w *command.Write, e row.Entry, owner []byte) Outcome {
 	}
 }
 
-// carriage is what stands beside the last changes of a row with a TTL: the
-// entries that it had, and those that it has after a write. Who evicts it, or
-// writes over it when it has expired, finds there what to remove.
-type carriage struct{ had, has []row.Entry }
+// ttlEntries are the index entries of a row with a TTL: had are the old ones to remove,
+// and has are those after the write. They are stored with the row's last change, because
+// apply has no schema to compute them from when it evicts or overwrites an expired row.
+type ttlEntries struct{ had, has []row.Entry }
 
-// carry returns what each write makes of its row's entries; nil when none is of
-// a table with a TTL. What a fill changes is staged.
-func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
+// trackTTLEntries returns the ttlEntries of each write, or nil if no written table has
+// a TTL. For a Fill, which has no change of its own, it also stages the updated list.
+func (s *shard) trackTTLEntries(b *store.Batch, v *store.View, writes []command.Write,
 	present []*row.Record,
-) (list []carriage, err error) {
+) (list []ttlEntries, err error) {
 	for i := range writes {
 		w, rec := &writes[i], present[i]
 		t := s.tables[w.Table]
@@ -140,7 +138,7 @@ func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
 			continue
 		}
 		if list == nil {
-			list = make([]carriage, len(writes))
+			list = make([]ttlEntries, len(writes))
 		}
 		c := &list[i]
 		if rec != nil && !rec.Deleted {
@@ -153,7 +151,7 @@ func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
 			c.has = w.Add
 		case row.Delete:
 		default:
-			c.has = changed(c.had, w.Remove, w.Add)
+			c.has = editedEntries(c.had, w.Remove, w.Add)
 			c.had = nil
 		}
 		if w.Op == command.Fill {
@@ -165,8 +163,8 @@ func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
 	return list, nil
 }
 
-// changed returns entries without some and with others.
-func changed(had, remove, add []row.Entry) []row.Entry {
+// editedEntries returns the entries in had, without those in remove, and with those in add.
+func editedEntries(had, remove, add []row.Entry) []row.Entry {
 	out := make([]row.Entry, 0, len(had)+len(add))
 	for _, e := range had {
 		same := func(o row.Entry) bool {
@@ -179,10 +177,9 @@ func changed(had, remove, add []row.Entry) []row.Entry {
 	return append(out, add...)
 }
 
-// moveEntries stages the entries of an admitted command: all removals, then all
-// additions.
+// moveEntries stages the index changes of an admitted command: all removals, then all additions.
 func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Write,
-	present []*row.Record, carried []carriage,
+	present []*row.Record, carried []ttlEntries,
 ) error {
 	for i := range writes {
 		w := &writes[i]
@@ -194,7 +191,7 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 			remove = append(carried[i].had, remove...)
 		}
 		for _, e := range remove {
-			if textblock.IsRecent(e.Index) { // a segment may have the row
+			if textblock.IsRecent(e.Index) { // write a tombstone: packed blocks may still list the row
 				s.tables[w.Table].putEntry(b, w, row.Entry{Index: e.Index, Columns: []byte(textblock.Deleted)})
 				continue
 			}
@@ -233,17 +230,17 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 	return nil
 }
 
-// manyEntries is the number of a row's entries from which they are probably those of a full-text
-// index, and worth sorting. The order of entries that are not unique has no effect on the result.
+// manyEntries is the number of entries from which a row probably has a full-text index, so
+// that sorting them pays off. The order of non-unique entries has no effect on the result.
 const manyEntries = 8
 
-// addition refers to an entry that a write adds.
+// addition locates the index entry writes[write].Add[entry], for sorting.
 type addition struct {
-	start        uint64 // the first bytes of its columns
+	start        uint64 // the first 8 bytes of the entry's Columns, for fast comparisons
 	write, entry int32
 }
 
-// setIndexes stages what became of indexes. A table that is not there has none.
+// setIndexes drops indexes or marks them as completely built. It skips dropped tables.
 func (s *shard) setIndexes(b *store.Batch, list []command.Index) {
 	for _, x := range list {
 		t := s.tables[x.Table]

@@ -12,44 +12,42 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A transaction over several shards takes three steps, each a command:
+// A cross-shard transaction uses two-phase commit. Each step is a command:
 //
-//  1. Prepare, on each of its shards: its part is checked as any command is and
-//     kept as an intent. What it touches is locked.
-//  2. Decide, on the system shard: commit or abort, whoever comes first.
-//  3. Resolve, on each of its shards: the intent is applied, without a second
-//     check, or forgotten. The locks go.
+//  1. Prepare, on each of its shards: that shard's part is checked like any
+//     command, and stored as an intent. The keys that it uses are locked.
+//  2. Decide, on the system shard: the first decision, commit or abort, wins.
+//  3. Resolve, on each of its shards: the intent is applied, which can't be
+//     refused, or discarded. Its locks are released.
 //
-// It is committed once the decision is stored, and only then: the decision to commit
-// is made by who has seen all parts prepared, and who finds an intent may decide for
-// abort. Without a decision it is as good as aborted, so an abort that nobody could
-// contradict needs none.
+// The transaction is committed exactly when a decision to commit is stored. The coordinator
+// proposes that after all parts are prepared, and any node that finds an intent may propose an
+// abort. No decision means abort, so an abort needs no record once it is too late to commit.
 //
-// Steps may come late or twice. A transaction is forgotten txLife after it began: a
-// shard that has resolved it remembers that until then, and refuses to prepare or to
-// decide to commit what is older. A decision to commit stays until somebody says that all
-// parts are resolved. All this is judged by the shard's own seqs, which only grow,
-// so that what is refused as too old is so for good.
+// Steps may arrive late or twice. A transaction expires txLife after it began. Until then a shard
+// remembers having resolved it, and afterwards it refuses to prepare it or to decide to commit. A
+// decision to commit is kept until a later Decide lists the transaction as resolved. Age is
+// measured by the shard's own seqs, which only grow, so an expired transaction stays expired.
 
 // txLife is how long after its beginning a transaction may be prepared and decided.
 const txLife = time.Minute
 
-// maxIntents bounds the intents that stand on a shard, which are in memory.
+// maxIntents limits the unresolved intents of a shard, because they are kept in memory.
 const maxIntents = 4096
 
-// outlived reports whether a transaction is forgotten at a seq.
-func outlived(tx command.Tx, at clock.Seq) bool {
+// txExpired reports whether a transaction is older than txLife at the given seq.
+func txExpired(tx command.Tx, at clock.Seq) bool {
 	return tx.Began.Time().Add(txLife).Before(at.Time())
 }
 
-// intent is a part of a transaction that is not resolved yet.
+// intent is a shard's part of a cross-shard transaction that is prepared but not yet resolved.
 type intent struct {
-	seq clock.Seq // it was prepared at, which rows with a TTL are judged by
+	seq clock.Seq // of the prepare; TTLs are evaluated at this time, even on commit
 	c   *command.Command
 }
 
-// mayPrepare tells whether a transaction may begin on the shard. done is true when it
-// may not, or has.
+// mayPrepare checks a Prepare command. done is true if out is final, because the transaction is
+// already prepared, or is refused: it is expired or resolved, or there are too many intents.
 func (s *shard) mayPrepare(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
@@ -60,9 +58,9 @@ func (s *shard) mayPrepare(b *store.Batch, v *store.View, c *command.Command) (
 		return Outcome{Err: fault.New(fault.Internal,
 			"only row writes can be prepared in a cross-shard transaction")}, true, nil
 	}
-	if outlived(c.Prepare.Tx, s.next(c)) || len(s.intents) >= maxIntents {
-		out := locked
-		out.Seq = s.last // whose clock is behind learns of it
+	if txExpired(c.Prepare.Tx, s.nextSeq(c)) || len(s.intents) >= maxIntents {
+		out := lockedByIntent
+		out.Seq = s.last // lets a coordinator with a slow clock catch up
 		return out, true, nil
 	}
 	_, found, err := b.Get(v, s.part, resolvedKey(c.Prepare.Tx))
@@ -78,8 +76,8 @@ func onlyWrites(c *command.Command) bool {
 		c.Trim == nil && c.Erase == nil && c.Barrier == 0
 }
 
-// hold stages an admitted part as an intent.
-func (s *shard) hold(b *store.Batch, c *command.Command, seq clock.Seq) error {
+// storeIntent stages an admitted Prepare command as an intent, and locks its keys.
+func (s *shard) storeIntent(b *store.Batch, c *command.Command, seq clock.Seq) error {
 	kept := *c
 	kept.Prepare, kept.Epoch = nil, 0
 	val := kept.Append(binary.BigEndian.AppendUint64(nil, uint64(seq)))
@@ -87,15 +85,15 @@ func (s *shard) hold(b *store.Batch, c *command.Command, seq clock.Seq) error {
 	return s.addIntent(c.Prepare.Tx, val)
 }
 
-// addIntent takes up an intent as it is stored; val is kept.
+// addIntent adds an encoded intent to the in-memory state, and locks its keys. It retains val.
 func (s *shard) addIntent(tx command.Tx, val []byte) error {
 	c, err := parseIntent(val)
 	if err != nil {
 		return err
 	}
 	s.intents[tx] = &intent{seq: clock.Seq(binary.BigEndian.Uint64(val)), c: c}
-	s.locks.take(c)
-	s.bookkept = false
+	s.locks.acquire(c)
+	s.summaryStored = false
 	return nil
 }
 
@@ -109,15 +107,15 @@ func parseIntent(val []byte) (*command.Command, error) {
 	return command.Parse(val[8:])
 }
 
-// resolve stages the end of a part.
+// resolve applies or discards the intent of a decided transaction, and releases its locks.
 func (s *shard) resolve(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
-	r, out := c.Resolve, Outcome{Seq: s.next(c)}
+	r, out := c.Resolve, Outcome{Seq: s.nextSeq(c)}
 	it := s.intents[r.Tx]
 	if it == nil {
 		return s.resolvedBefore(b, v, c)
 	}
 	if r.Commit {
-		a, refused, err := s.meet(b, v, it.c, it.seq)
+		a, refused, err := s.checkWrites(b, v, it.c, it.seq)
 		if err == nil && refused.Err != nil {
 			err = fault.Wrap(fault.Corruption, refused.Err,
 				"the prepared writes are no longer valid")
@@ -128,24 +126,24 @@ func (s *shard) resolve(b *store.Batch, v *store.View, c *command.Command) (Outc
 		if out, err = s.stageWrites(b, v, it.c, a, out.Seq); err != nil {
 			return Outcome{}, err
 		}
-		s.depend(r.Parts)
+		s.addDependencies(r.Parts)
 	}
 	delete(s.intents, r.Tx)
-	s.locks.free(it.c)
+	s.locks.release(it.c)
 	b.Delete(s.part, intentKey(r.Tx))
-	s.last, s.dirty, s.bookkept = max(s.last, out.Seq), true, false
-	return out, s.rememberResolved(b, v, r, out.Seq)
+	s.last, s.dirty, s.summaryStored = max(s.last, out.Seq), true, false
+	return out, s.recordResolved(b, v, r, out.Seq)
 }
 
-// resolvedBefore answers who resolves what does not stand. An abort is remembered, in
-// case that the part is prepared later.
+// resolvedBefore handles a Resolve for a transaction that has no intent here.
+// It records an abort, so that a delayed Prepare is refused.
 func (s *shard) resolvedBefore(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
 	r := c.Resolve
 	val, found, err := b.Get(v, s.part, resolvedKey(r.Tx))
 	if err != nil {
 		return Outcome{}, err
 	}
-	out := Outcome{Seq: s.next(c), Repeat: true}
+	out := Outcome{Seq: s.nextSeq(c), Repeat: true}
 	switch {
 	case found && len(val) == 8:
 		out.Seq = clock.Seq(binary.BigEndian.Uint64(val))
@@ -153,20 +151,20 @@ func (s *shard) resolvedBefore(b *store.Batch, v *store.View, c *command.Command
 	case found:
 		return Outcome{}, fault.New(fault.Corruption,
 			"the record of a finished transaction is damaged")
-	case r.Commit || outlived(r.Tx, out.Seq):
+	case r.Commit || txExpired(r.Tx, out.Seq):
 		return out, nil
 	}
 	s.last, s.dirty = out.Seq, true
-	return out, s.rememberResolved(b, v, r, out.Seq)
+	return out, s.recordResolved(b, v, r, out.Seq)
 }
 
-// rememberResolved records the end of a part, and forgets a few that can't come
-// again.
-func (s *shard) rememberResolved(
+// recordResolved records that a transaction is resolved, and deletes a few
+// expired records of that kind.
+func (s *shard) recordResolved(
 	b *store.Batch, v *store.View, r *command.Resolve, seq clock.Seq,
 ) error {
 	b.Put(s.part, resolvedKey(r.Tx), binary.BigEndian.AppendUint64(nil, uint64(seq)))
-	it := v.Scan(s.part, store.Range{Lo: []byte(keyResolved), Hi: s.outlivedKey(keyResolved)})
+	it := v.Scan(s.part, store.Range{Lo: []byte(keyResolved), Hi: s.firstUnexpiredKey(keyResolved)})
 	defer it.Close()
 	for n := 0; n < expireAtOnce && it.Next(); n++ {
 		b.Delete(s.part, append([]byte(nil), it.Key()...))
@@ -174,16 +172,15 @@ func (s *shard) rememberResolved(
 	return it.Err()
 }
 
-// outlivedKey returns the first key under a prefix of a transaction that is not
-// forgotten yet.
-func (s *shard) outlivedKey(prefix string) []byte {
+// firstUnexpiredKey returns the key under prefix below which all transactions have expired.
+func (s *shard) firstUnexpiredKey(prefix string) []byte {
 	below := max(clock.SeqAt(s.last.Time().Add(-txLife)), 0)
 	return append([]byte(prefix), command.Tx{Began: below}.Key()...)
 }
 
 func (s *shard) loadIntents(v *store.View) error {
 	s.intents, s.locks = make(map[command.Tx]*intent), newLocks()
-	err := each(v, s.part, keyIntent, func(key, val []byte) error {
+	err := scanPrefix(v, s.part, keyIntent, func(key, val []byte) error {
 		tx, ok := command.ParseTx(key[1:])
 		if !ok {
 			return fault.New(fault.Corruption, "a prepared transaction record has a damaged key")
@@ -193,12 +190,11 @@ func (s *shard) loadIntents(v *store.View) error {
 	if err != nil {
 		return err
 	}
-	return s.loadBooks(v)
+	return s.loadSummary(v)
 }
 
-// oldest returns the seq that the oldest standing intent was prepared at, now when
-// there is none.
-func (s *shard) oldest(now clock.Seq) clock.Seq {
+// oldestIntentSeq returns the seq at which the oldest intent was prepared, or now if there is none.
+func (s *shard) oldestIntentSeq(now clock.Seq) clock.Seq {
 	for _, it := range s.intents {
 		now = min(now, it.seq)
 	}
@@ -208,24 +204,23 @@ func (s *shard) oldest(now clock.Seq) clock.Seq {
 func intentKey(tx command.Tx) []byte   { return append([]byte(keyIntent), tx.Key()...) }
 func resolvedKey(tx command.Tx) []byte { return append([]byte(keyResolved), tx.Key()...) }
 
-// Intent is a part of a transaction that stands on a shard.
+// Intent describes a shard's part of a cross-shard transaction that is prepared but not resolved.
 type Intent struct {
 	Tx  command.Tx
-	Seq clock.Seq // it was prepared at
+	Seq clock.Seq // the seq at which it was prepared
 }
 
-// Intents returns the intents that stand on a shard as of a view, the oldest first. It
-// is safe for concurrent use.
+// Intents returns a shard's unresolved intents in v, oldest first. It is safe for concurrent use.
 func (m *Machine) Intents(v *store.View, id ident.ShardID) (list []Intent, err error) {
 	s, err := m.shard(id)
 	if err != nil {
 		return nil, err
 	}
-	books, err := readBooks(v, s.part)
-	if err != nil || books.standing == 0 {
+	summary, err := readSummary(v, s.part)
+	if err != nil || summary.intents == 0 {
 		return nil, err
 	}
-	err = each(v, s.part, keyIntent, func(key, val []byte) error {
+	err = scanPrefix(v, s.part, keyIntent, func(key, val []byte) error {
 		tx, ok := command.ParseTx(key[1:])
 		if !ok || len(val) < 8 {
 			return errIntent

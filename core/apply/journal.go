@@ -12,19 +12,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// The change index of a table has the changes of one user after those of another, so that
-// nobody can follow a shard as a whole by it. The journal says where to look: it names the
-// tables and owners whose rows have changed, in the batch of the rows.
+// A table's change index is ordered by owner, so it can't list a whole shard's
+// recent changes. The journal fills that gap: its entries name the tables and owners
+// whose rows have changed. An entry is written in the same batch as the rows.
 //
-// A name for each command would add some 11 % to what an insert writes. So time is cut into
-// spans of 4 seconds, by seqs, and a name stands once in each span, however often the owner's
-// rows change in it. Whoever reads from within a span looks into the change index to see
-// which of its names are meant.
+// One entry per command would add about 11% to the bytes that an insert writes. So seqs are
+// grouped into spans of 4 seconds, and a table and owner have at most one entry per span. A reader
+// whose cursor is inside a span checks the change index to see which entries have later changes.
 //
-// Entering a name again changes nothing. So what a replica remembers of the names that are
-// there, and which commands it applies in one batch, shows nowhere.
+// Writing an entry twice has no effect, so the stored journal depends neither
+// on a replica's cache of recent entries nor on its batching.
 
-// span is a number of seqs that share their names.
+// span numbers an interval of about 4 seconds of seqs. It is the journal's unit of time.
 type span uint32
 
 const spanBits = 32 // 2^12 ms
@@ -34,103 +33,105 @@ func spanOf(seq clock.Seq) span { return span(seq >> spanBits) }
 // end returns the last seq of a span.
 func (s span) end() clock.Seq { return clock.Seq(s)<<spanBits | (1<<spanBits - 1) }
 
-// journal is what a shard knows of its journal.
+// journal is the in-memory state of a shard's journal.
 type journal struct {
-	on    bool // names are entered
-	found bool // something is stored
+	on    bool // the journal is complete, and new entries are written
+	found bool // a header is stored, even if the journal is not usable
+	// begun is the seq after which the journal covers all changes.
 	begun clock.Seq
 
-	// Some of the names that are in the journal, the last one by itself.
+	// A cache of the entries that were written in the current span. last is the latest.
 	span  span
-	names map[rowsOf]struct{}
+	parts map[rowsOf]struct{}
 	last  rowsOf
 }
 
-// maxNames bounds the names that a shard remembers.
-const maxNames = 1 << 14
+// maxCachedParts limits the entries that a shard caches in journal.parts.
+const maxCachedParts = 1 << 14
 
-// Who writes to a shard: a process with a log of its own, or a cluster. A journal that the
-// other one has begun is not whole.
+// The journal's header records whether a single server or a cluster maintains
+// it. A journal of the other kind may have missed changes, and is not used.
 const (
-	writtenAlone    byte = 1
-	writtenTogether byte = 2
+	writtenStandalone byte = 1
+	writtenByCluster  byte = 2
 )
 
 const journalFormat = 1
 
-// Notes stand among the names: a zero, since no table has that number, and what happened.
+// Events are journal entries for something other than a change of rows. Their key
+// has a zero, which is no table's id, and one of these bytes before the table.
 const (
-	noteFenced byte = 1 // the table was made or changed its schema, was truncated or dropped
-	noteErased byte = 2 // all that the owner had in the table goes, without changes
+	eventFenced byte = 1 // the table was created, altered, truncated or dropped
+	eventErased byte = 2 // the owner's rows were erased, which leaves no changes
 )
 
-// enter has the journal name an owner whose row changes at a seq.
-func (s *shard) enter(b *store.Batch, seq clock.Seq, t ident.TableID, owner ident.UserID) {
+// journalChange adds a journal entry for a change to an owner's rows at seq, unless it is cached.
+func (s *shard) journalChange(b *store.Batch, seq clock.Seq, t ident.TableID, owner ident.UserID) {
 	j, name := &s.journal, rowsOf{t, owner}
 	if !j.on || j.span == spanOf(seq) && j.last == name {
 		return
 	}
-	if j.span != spanOf(seq) || len(j.names) >= maxNames {
+	if j.span != spanOf(seq) || len(j.parts) >= maxCachedParts {
 		j.span = spanOf(seq)
-		clear(j.names)
+		clear(j.parts)
 	}
 	j.last = name
-	if _, known := j.names[name]; known {
+	if _, known := j.parts[name]; known {
 		return
 	}
-	j.names[name] = struct{}{}
+	j.parts[name] = struct{}{}
 	var room [64]byte
 	key := binary.AppendUvarint(appendSpan(room[:0], j.span), uint64(t))
 	b.Put(s.part, append(key, owner...), nil)
 }
 
-// note has the journal say what else happened to a table, or to an owner's part of it.
-func (s *shard) note(
-	b *store.Batch, seq clock.Seq, what byte, t ident.TableID, owner ident.UserID,
+// journalEvent adds a journal entry for an event of a table, or of an owner's rows in it.
+func (s *shard) journalEvent(
+	b *store.Batch, seq clock.Seq, event byte, t ident.TableID, owner ident.UserID,
 ) {
 	if s.journal.on {
-		key := append(appendSpan(nil, spanOf(seq)), 0, what)
+		key := append(appendSpan(nil, spanOf(seq)), 0, event)
 		b.Put(s.part, append(binary.AppendUvarint(key, uint64(t)), owner...), nil)
 	}
 }
 
 func appendSpan(dst []byte, s span) []byte {
-	return binary.BigEndian.AppendUint32(append(dst, keyName...), uint32(s))
+	return binary.BigEndian.AppendUint32(append(dst, keyEntry...), uint32(s))
 }
 
-// BeginJournals has the machine belong to a log of this process alone, and begins the
-// journals that are not there; all of them unless it is known that no earlier release,
-// which enters nothing, has written since.
-func (m *Machine) BeginJournals(b *store.Batch, v *store.View, whole bool) error {
-	m.alone = true
+// BeginJournals puts the machine into single-server mode, and starts the
+// journals that are missing. Unless complete is set, it restarts all of them,
+// because an older release may have written rows without journal entries.
+func (m *Machine) BeginJournals(b *store.Batch, v *store.View, complete bool) error {
+	m.standalone = true
 	for _, s := range m.all() {
-		err := s.loadJournal(v, writtenAlone)
+		err := s.loadJournal(v, writtenStandalone)
 		if err != nil {
 			return err
 		}
-		if !whole || !s.journal.on {
-			s.beginJournal(b, writtenAlone)
+		if !complete || !s.journal.on {
+			s.beginJournal(b, writtenStandalone)
 		}
 	}
 	return nil
 }
 
-// HandJournals has a server alone go on with the journals of a cluster, or a cluster with those of
-// a server alone. Journals that were not kept up are removed. Reload follows the commit of b.
-func (m *Machine) HandJournals(b *store.Batch, v *store.View, toAlone bool) error {
-	from, to := writtenAlone, writtenTogether
-	if toAlone {
+// HandJournals transfers the journals from a cluster to a single server, or the reverse. It
+// deletes those that were not maintained. The caller must commit b and then call Reload.
+func (m *Machine) HandJournals(b *store.Batch, v *store.View, toStandalone bool) error {
+	from, to := writtenStandalone, writtenByCluster
+	if toStandalone {
 		from, to = to, from
 	}
 	for _, s := range m.all() {
 		if err := s.loadJournal(v, from); err != nil {
 			return err
 		}
-		// Other nodes get an untouched shard from its log alone, which knows of no journal.
-		if s.journal.on && (toAlone || s.last > 0) {
+		// Other nodes rebuild an unwritten shard from its log, and would not get its journal.
+		if s.journal.on && (toStandalone || s.last > 0) {
 			s.putJournal(b, to)
 		} else if s.journal.found {
-			b.DeleteRange(s.part, []byte(keyName), []byte(keyJournal))
+			b.DeleteRange(s.part, []byte(keyEntry), []byte(keyJournal))
 			b.Delete(s.part, []byte(keyJournal))
 		}
 	}
@@ -138,17 +139,17 @@ func (m *Machine) HandJournals(b *store.Batch, v *store.View, toAlone bool) erro
 }
 
 func (m *Machine) writers() byte {
-	if m.alone {
-		return writtenAlone
+	if m.standalone {
+		return writtenStandalone
 	}
-	return writtenTogether
+	return writtenByCluster
 }
 
 func (s *shard) beginJournal(b *store.Batch, writers byte) {
 	if s.journal.found {
-		b.DeleteRange(s.part, []byte(keyName), []byte(keyJournal))
+		b.DeleteRange(s.part, []byte(keyEntry), []byte(keyJournal))
 	}
-	s.journal = journal{on: true, found: true, begun: s.last, names: make(map[rowsOf]struct{})}
+	s.journal = journal{on: true, found: true, begun: s.last, parts: make(map[rowsOf]struct{})}
 	s.putJournal(b, writers)
 }
 
@@ -157,14 +158,15 @@ func (s *shard) putJournal(b *store.Batch, writers byte) {
 		binary.BigEndian.AppendUint64([]byte{journalFormat, writers}, uint64(s.journal.begun)))
 }
 
-// keepJournal begins a shard's journal, or trims the one that is there.
-func (m *Machine) keepJournal(b *store.Batch, s *shard, c *command.Command) Outcome {
-	out := Outcome{Seq: s.next(c)}
+// maintainJournal starts a shard's journal, or else deletes its entries from
+// before c.Journal.Below.
+func (m *Machine) maintainJournal(b *store.Batch, s *shard, c *command.Command) Outcome {
+	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
 	if !s.journal.on {
 		s.beginJournal(b, m.writers())
 	} else if below := min(c.Journal.Below, s.last); below > s.journal.begun+1 {
-		b.DeleteRange(s.part, []byte(keyName), appendSpan(nil, spanOf(below)))
+		b.DeleteRange(s.part, []byte(keyEntry), appendSpan(nil, spanOf(below)))
 		s.journal.begun = below - 1
 		s.putJournal(b, m.writers())
 	}
@@ -173,12 +175,12 @@ func (m *Machine) keepJournal(b *store.Batch, s *shard, c *command.Command) Outc
 
 func (s *shard) loadJournal(v *store.View, writers byte) (err error) {
 	s.journal, err = readJournal(v, s.part, writers)
-	s.journal.names = make(map[rowsOf]struct{})
+	s.journal.parts = make(map[rowsOf]struct{})
 	return err
 }
 
-// readJournal reads where a journal begins. One of another format, or that others have
-// written, is found but not on.
+// readJournal reads a journal's header. If its format is unknown, or it was not
+// maintained in the mode that writers names, the result has found set but not on.
 func readJournal(v *store.View, p store.Partition, writers byte) (j journal, err error) {
 	val, found, err := v.Get(p, []byte(keyJournal))
 	if err != nil || !found {
@@ -196,28 +198,28 @@ func readJournal(v *store.View, p store.Partition, writers byte) (j journal, err
 
 var errJournal = fault.New(fault.Corruption, "the journal of a shard is damaged")
 
-// Part is what an owner has in a table. The owner is "" in tables that are not per user.
+// Part identifies one owner's rows of a table. The owner is "" in tables that are not per user.
 type Part struct {
 	Table ident.TableID
 	Owner ident.UserID
 }
 
-// entry is a name in a journal, or a note.
+// entry is a decoded journal key. event is 0 for a change of rows.
 type entry struct {
 	Part
-	span span
-	note byte
+	span  span
+	event byte
 }
 
 func parseEntry(key []byte) (e entry, err error) {
-	const head = len(keyName) + 4
+	const head = len(keyEntry) + 4
 	if len(key) <= head {
 		return e, errJournal
 	}
-	e.span = span(binary.BigEndian.Uint32(key[len(keyName):]))
+	e.span = span(binary.BigEndian.Uint32(key[len(keyEntry):]))
 	rest := key[head:]
 	if rest[0] == 0 && len(rest) > 1 {
-		e.note, rest = rest[1], rest[2:]
+		e.event, rest = rest[1], rest[2:]
 	}
 	t, n := binary.Uvarint(rest)
 	if n <= 0 || t == 0 || t > 1<<32-1 {
@@ -240,25 +242,25 @@ func (m *Machine) Journal(id ident.ShardID) (Journal, error) {
 	return Journal{m.db, p, m.writers()}, err
 }
 
-// JournalPage tells what has happened in a shard behind a cursor, up to Next.
+// JournalPage lists the tables and owners that changed in a shard after a cursor, up to Next.
 type JournalPage struct {
-	// Changed has changes there, which table.Table.Changes reads.
+	// Changed lists the parts that have changes in the page's range. table.Table.Changes reads them.
 	Changed []Part
-	// Expired had changes there, in streams, which went before they were read.
+	// Expired lists the parts of tables with a TTL whose changes may have expired before this read.
 	Expired []Part
-	// Erased was erased, maybe before the cursor, and may have changed again.
+	// Erased lists the parts that were erased, possibly before the cursor. They may have new rows.
 	Erased []Part
-	// Fenced are tables that were made, got another schema, were truncated or dropped,
-	// maybe before the cursor.
+	// Fenced lists the tables that were created, altered, truncated or dropped,
+	// possibly before the cursor.
 	Fenced []ident.TableID
-	// Next is the cursor of the next page, and that of this one when nothing is left.
+	// Next is the cursor for the next page. It equals this page's cursor if nothing is left to read.
 	Next clock.Seq
 }
 
-// Read returns what has happened behind a cursor, as of v: limit names or as many more as
-// the last 4 seconds of the page have. The cursor is the Next of a page, or the applied seq
-// at which its reader has read everything. It is CURSOR_TOO_OLD when the journal does not
-// say what happened since: its reader has to read everything again, and go on from there.
+// Read returns the page after the cursor from, as of v. A page ends with the 4-second
+// span in which it reaches limit entries. from is the Next of a page, or the applied
+// seq at which the caller has read all rows. Read returns CURSOR_TOO_OLD if the
+// journal does not cover the cursor; the caller must then read all rows again.
 func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit int) (
 	page JournalPage, err error,
 ) {
@@ -270,7 +272,7 @@ func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit 
 func (j Journal) ReadOf(
 	ctx context.Context, v *store.View, from clock.Seq, limit int, wanted func(Part) bool,
 ) (page JournalPage, err error) {
-	if page.Next, err = j.covers(v, from); err != nil {
+	if page.Next, err = j.checkCursor(v, from); err != nil {
 		return page, err
 	}
 	shard, _ := j.part.Name.UserShard()
@@ -281,7 +283,7 @@ func (j Journal) ReadOf(
 	it := v.Scan(j.part, store.Range{Lo: appendSpan(nil, spanOf(from+1)), Hi: []byte(keyJournal)})
 	defer it.Close()
 	seen := make(map[entry]struct{})
-	var names []Part
+	var parts []Part
 	for last := spanOf(from + 1); it.Next(); {
 		e, err := parseEntry(it.Key())
 		if err != nil {
@@ -298,25 +300,24 @@ func (j Journal) ReadOf(
 			continue
 		}
 		seen[e] = struct{}{}
-		switch e.note {
+		switch e.event {
 		case 0:
 			if wanted(e.Part) {
-				names = append(names, e.Part)
+				parts = append(parts, e.Part)
 			}
-		case noteFenced:
+		case eventFenced:
 			page.Fenced = append(page.Fenced, e.Table)
-		case noteErased:
+		case eventErased:
 			page.Erased = append(page.Erased, e.Part)
 		}
 	}
 	if err := it.Err(); err != nil {
 		return page, err
 	}
-	return page, j.sort(ctx, v, from, names, &page)
+	return page, j.classify(ctx, v, from, parts, &page)
 }
 
-// Earliest returns the oldest cursor that Read takes. It is UNSUPPORTED while the shard has no
-// journal.
+// Earliest returns the oldest cursor that Read accepts, or UNSUPPORTED if the shard has no journal.
 func (j Journal) Earliest(v *store.View) (clock.Seq, error) {
 	state, err := readJournal(v, j.part, j.writers)
 	if err == nil && !state.on {
@@ -326,9 +327,9 @@ func (j Journal) Earliest(v *store.View) (clock.Seq, error) {
 	return state.begun, err
 }
 
-// covers returns what the shard has applied. It refuses a cursor that does not tell what its
-// reader lacks.
-func (j Journal) covers(v *store.View, from clock.Seq) (applied clock.Seq, err error) {
+// checkCursor returns the shard's applied seq, or CURSOR_TOO_OLD if from is
+// outside the journal's range or in a gap of lost seqs.
+func (j Journal) checkCursor(v *store.View, from clock.Seq) (applied clock.Seq, err error) {
 	begun, err := j.Earliest(v)
 	if err != nil {
 		return 0, err
@@ -345,12 +346,13 @@ func (j Journal) covers(v *store.View, from clock.Seq) (applied clock.Seq, err e
 	return applied, err
 }
 
-// sort puts names where they belong by what the change indexes have.
-func (j Journal) sort(
-	ctx context.Context, v *store.View, from clock.Seq, names []Part, page *JournalPage,
+// classify adds each part to page.Changed if its change index has a change in
+// the page's range, and otherwise to page.Expired if its table has a TTL.
+func (j Journal) classify(
+	ctx context.Context, v *store.View, from clock.Seq, parts []Part, page *JournalPage,
 ) error {
 	fences := make(map[ident.TableID]command.Fence)
-	for _, n := range names {
+	for _, n := range parts {
 		f, known := fences[n.Table]
 		if !known {
 			var err error
@@ -378,8 +380,8 @@ func (j Journal) sort(
 	return nil
 }
 
-// Due returns what keeps the journal as it should be: begun, and without what is from below
-// a seq; nil when there is nothing to do.
+// Due returns the command that starts a missing journal, or that trims its
+// entries from before the seq below. It returns nil if neither is needed.
 func (j Journal) Due(v *store.View, below clock.Seq) (*command.Journal, error) {
 	state, err := readJournal(v, j.part, j.writers)
 	if err != nil {
@@ -389,7 +391,7 @@ func (j Journal) Due(v *store.View, below clock.Seq) (*command.Journal, error) {
 		return new(command.Journal), nil
 	}
 	it := v.Scan(j.part, store.Range{
-		Lo: []byte(keyName), Hi: appendSpan(nil, spanOf(max(below, 0))),
+		Lo: []byte(keyEntry), Hi: appendSpan(nil, spanOf(max(below, 0))),
 	})
 	defer it.Close()
 	if it.Next() {

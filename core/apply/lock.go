@@ -8,24 +8,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// What an intent touches is locked for all others until it is resolved, so that what
-// was checked for it holds when it is applied: its rows, the unique entries that it
-// adds or frees, its request, and the schemas of its tables.
+// Until an intent is resolved, it locks its rows, the unique entries that it
+// adds or removes, its request id, and the schemas of its tables. So the checks
+// that it passed when it was prepared still hold when it is applied.
 
-// locks holds what the standing intents of a shard touch.
+// locks holds the keys that a shard's unresolved intents have locked.
 type locks struct {
-	held   map[holder]struct{}
-	tables map[ident.TableID]int // number of locks
+	held   map[tableKey]struct{}
+	tables map[ident.TableID]int // number of locked keys in each table
 }
 
 func newLocks() locks {
-	return locks{held: make(map[holder]struct{}), tables: make(map[ident.TableID]int)}
+	return locks{held: make(map[tableKey]struct{}), tables: make(map[ident.TableID]int)}
 }
 
-// each calls f with all that a command touches. A fill touches no row: the row's
-// change removes what it adds.
-func touches(c *command.Command, f func(holder) (goOn bool)) {
-	if c.Request != nil && !f(requestHolder(c.Request.ID)) {
+// eachLockKey calls f, until it returns false, with each key that a command would lock. An index
+// Fill does not lock its row, because a later change of the row removes the entries that it adds.
+func eachLockKey(c *command.Command, f func(tableKey) (more bool)) {
+	if c.Request != nil && !f(requestLockKey(c.Request.ID)) {
 		return
 	}
 	for i := range c.Writes {
@@ -33,17 +33,17 @@ func touches(c *command.Command, f func(holder) (goOn bool)) {
 		switch w.Op {
 		case command.Fill, command.Count, command.Unchanged, command.MarkRead, command.Unread:
 		case command.Refer:
-			if !f(parentHolder(w)) {
+			if !f(parentLockKey(w)) {
 				return
 			}
 		default:
-			if !f(rowHolder(w.Table, w.User, w.PK)) {
+			if !f(rowKey(w.Table, w.User, w.PK)) {
 				return
 			}
 		}
 		for _, list := range [][]row.Entry{w.Remove, w.Add} {
 			for _, e := range list {
-				if e.Unique && !f(holder{w.Table, string(e.Key(w.User, nil))}) {
+				if e.Unique && !f(tableKey{w.Table, string(e.Key(w.User, nil))}) {
 					return
 				}
 			}
@@ -51,16 +51,16 @@ func touches(c *command.Command, f func(holder) (goOn bool)) {
 	}
 }
 
-// Keys of rows, entries and requests differ in their first byte, and no table has
-// the id 0.
-func requestHolder(id string) holder { return holder{0, id} }
+// requestLockKey returns the lock key for a request id. It can't collide with a
+// row or an index entry, because no table has the id 0.
+func requestLockKey(id string) tableKey { return tableKey{0, id} }
 
-func rowHolder(t ident.TableID, u ident.UserID, pk []byte) holder {
-	return holder{t, string(row.Key(u, pk))}
+func rowKey(t ident.TableID, u ident.UserID, pk []byte) tableKey {
+	return tableKey{t, string(row.Key(u, pk))}
 }
 
-func (l *locks) take(c *command.Command) {
-	touches(c, func(h holder) bool {
+func (l *locks) acquire(c *command.Command) {
+	eachLockKey(c, func(h tableKey) bool {
 		if _, again := l.held[h]; !again {
 			l.held[h] = struct{}{}
 			l.tables[h.table]++
@@ -69,8 +69,8 @@ func (l *locks) take(c *command.Command) {
 	})
 }
 
-func (l *locks) free(c *command.Command) {
-	touches(c, func(h holder) bool {
+func (l *locks) release(c *command.Command) {
+	eachLockKey(c, func(h tableKey) bool {
 		if _, held := l.held[h]; held {
 			delete(l.held, h)
 			if l.tables[h.table]--; l.tables[h.table] == 0 {
@@ -81,47 +81,48 @@ func (l *locks) free(c *command.Command) {
 	})
 }
 
-// locked refuses a command that touches what an intent does.
-func (s *shard) locked(c *command.Command) Outcome {
+// checkLocks refuses a command that needs a key, or changes a table's schema,
+// that an intent has locked.
+func (s *shard) checkLocks(c *command.Command) Outcome {
 	if len(s.intents) == 0 {
 		return Outcome{}
 	}
-	met := false
-	touches(c, func(h holder) bool {
-		_, met = s.locks.held[h]
-		return !met
+	blocked := false
+	eachLockKey(c, func(h tableKey) bool {
+		_, blocked = s.locks.held[h]
+		return !blocked
 	})
 	for i := range c.Fences {
-		met = met || s.locks.tables[c.Fences[i].Table] > 0 && s.changes(&c.Fences[i])
+		blocked = blocked || s.locks.tables[c.Fences[i].Table] > 0 && s.fenceDiffers(&c.Fences[i])
 	}
 	for _, x := range c.Indexes {
-		met = met || x.Gone && s.locks.tables[x.Table] > 0
+		blocked = blocked || x.Gone && s.locks.tables[x.Table] > 0
 	}
-	if met {
-		return locked
+	if blocked {
+		return lockedByIntent
 	}
 	return Outcome{}
 }
 
-// changes reports whether a fence of a known table says something new.
-func (s *shard) changes(f *command.Fence) bool {
+// fenceDiffers reports whether a fence would create, alter or drop its table.
+func (s *shard) fenceDiffers(f *command.Fence) bool {
 	t := s.tables[f.Table]
 	return t == nil || !t.fence.Dropped && (f.Dropped || f.Min > t.fence.Min || f.TTL != t.fence.TTL)
 }
 
-var locked = Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
+var lockedByIntent = Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
 	"an unfinished cross-shard transaction has locked data that this statement changes; run it "+
 		"again")}
 
-// unlocked returns the moves of a swap whose rows no intent touches: an intent
-// needs the payload where it was.
-func (s *shard) unlocked(w command.Swap) table.Swap {
+// withoutLockedRows removes the rows that an intent has locked from a swap into the cold
+// tier. The intent can't be applied if a row that was hot at its prepare has become cold.
+func (s *shard) withoutLockedRows(w command.Swap) table.Swap {
 	if s.locks.tables[w.Table] == 0 {
 		return w.Swap
 	}
 	rows := make([]table.Moved, 0, len(w.Rows))
 	for _, r := range w.Rows {
-		if _, held := s.locks.held[rowHolder(w.Table, w.User, r.PK)]; !held {
+		if _, held := s.locks.held[rowKey(w.Table, w.User, r.PK)]; !held {
 			rows = append(rows, r)
 		}
 	}

@@ -1,9 +1,12 @@
-// Package apply turns commands into store batches: it is the state machine
-// behind every log. Given the same commands in the same order it makes the same
-// changes, whatever the machine, the time and the batching.
+// Package apply is the state machine behind every log: it turns commands into store batches. The
+// same commands in the same order give the same rows and outcomes, on any node, at any time, and
+// however they are grouped into batches. Only the cleanup of expired records depends on that.
 //
-// A Machine reads the shard's hot tier and its own state, never the catalogue
-// and never a clock. It is used by one goroutine at a time, the log's.
+// To "stage" a change is to add it to the open batch, which the log commits after Seal. A
+// shard's "own partition" holds its state apart from the tables; see docs/format/shard.md.
+//
+// A Machine reads only a shard's hot rows and its own partition, never the catalogue or a clock.
+// Unless a method is documented as safe for concurrent use, only the log's goroutine may call it.
 package apply
 
 import (
@@ -21,59 +24,59 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Outcome is what became of one command. Err is a *fault.Error when it was
-// refused; a refused command leaves nothing.
+// Outcome is the result of applying one command. If the command was refused,
+// Err is a *fault.Error and nothing was written.
 type Outcome struct {
 	Err     error
-	Stale   bool          // refused because it was planned on an older schema: plan again
-	Reread  bool          // refused because the row has to be read: plan an update that has it
-	Locked  bool          // refused because an intent stands in the way: try again a little later
-	Refused int           // which write Err is about, where it is about one
-	Seq     clock.Seq     // of the last row written, or of the first run for a repeat
-	Repeat  bool          // an earlier command of the same request was applied; this one was not
-	Result  []byte        // what the first run recorded, for a repeat
-	Changes []live.Change // the command's rows, in order
-	Trim    Trimmed       // how far a trim or an erasure came
-	Edited  int           // segments that took the next step of their life
-	Swapped int           // rows that point to another place
-	// ByYounger is set by Machine.ValidateReads if only the intents of transactions that began
-	// later have Locked the command. It may wait for those, since they never wait for it.
+	Stale   bool          // refused: the table's schema has changed, so plan again
+	Reread  bool          // refused: plan again, reading the row first
+	Locked  bool          // refused: a prepared transaction or a split blocks it; retry soon
+	Refused int           // index in Command.Writes of the write that caused Err, or 0
+	Seq     clock.Seq     // of the last row written; for a Repeat, by the original command
+	Repeat  bool          // not applied, because an earlier attempt of its request was
+	Result  []byte        // for a Repeat, the result that the original command saved
+	Changes []live.Change // the changed rows in order, for live queries
+	Trim    Trimmed       // progress of a Trim or Erase command
+	Edited  int           // number of segment or full-text index edits that took effect
+	Swapped int           // number of rows that now point to a new segment
+	// ByYounger is set by Machine.ValidateReads if the command is Locked only by transactions
+	// that began later. It may wait for those without a deadlock, since they never wait for it.
 	ByYounger bool
-	// Violated is the unique index that the command would have broken, with the
-	// DUPLICATE_KEY in Err; nil otherwise.
+	// Violated describes the duplicate in a unique index that caused Err, or is nil.
 	Violated *Violation
-	// Paused says that it is a split which has Locked the command. The pause is over for commands
-	// with a clock above Seq.
+	// Paused is set if the command is Locked because a split has paused the shard.
+	// The pause is over for commands with a clock above Seq.
 	Paused bool
-	// Cut says that the shard has given owners away.
+	// Cut is set if the command was the step of a split that moves owners out of this shard.
 	Cut bool
-	// Decision is what stands of the transaction of a Decide.
+	// Decision is set for a Decide command. It is the first decision, which may
+	// not be the proposed one.
 	Decision *Decision
-	// Emptied are partitions that hold nothing from now on. The log drops their names
-	// once the batch is visible; see DropEmptied.
+	// Emptied lists the partitions that the command has emptied for good. The log
+	// removes them with DropEmptied once the batch is committed.
 	Emptied []keyspace.Name
 }
 
-// Trimmed tells how far a trim or an erasure came.
+// Trimmed is the progress of a trim or an erasure, which works in chunks of one command each.
 type Trimmed struct {
-	Cursor  []byte // for the next chunk, when not Done
+	Cursor  []byte // where the next chunk starts, unless Done
 	Done    bool
 	Removed int
-	Rows    int // live ones among them, of an erasure
+	Rows    int // for an erasure, how many of the Removed entries were live rows
 }
 
 // Machine holds the state of all shards of one store.
 type Machine struct {
-	db      *store.DB
-	shards  atomic.Pointer[[]*shard] // by ShardID; see grow
-	reads   command.Version          // newest format
-	barrier atomic.Uint32
-	alone   bool // no other node applies the same; see BeginJournals
+	db         *store.DB
+	shards     atomic.Pointer[[]*shard] // by ShardID; see grow
+	maxVersion command.Version          // the newest command format that this build can apply
+	barrier    atomic.Uint32
+	standalone bool // a single server, not a node of a cluster
 
-	loadingFilter atomic.Bool // a call of ShardsToRecall is reading the store
+	loadingFilter atomic.Bool // set while ShardsToRecall loads a request filter
 }
 
-// shard is one shard's state, a cache of its partition.
+// shard is the in-memory state of one shard, which caches its own partition.
 type shard struct {
 	id     ident.ShardID
 	part   store.Partition
@@ -83,35 +86,36 @@ type shard struct {
 	epoch   uint64
 	windows map[ident.NodeID]*window
 	intents map[command.Tx]*intent
-	locks   locks                       // of the intents
-	deps    map[ident.ShardID]clock.Seq // see books
-	tops    tops
+	locks   locks                       // the keys that the intents have locked
+	deps    map[ident.ShardID]clock.Seq // see txSummary
+	maxKeys maxKeys
 	journal journal
-	split   splitting
+	split   shardSplit
 
 	senders senders
 	// oldestRequest is a seq below which no request is recorded; see forgetExpired.
 	oldestRequest clock.Seq
-	// lastRemoval is a seq after which this shard has marked no removal of an owner.
+	// lastRemoval is at or after the seq of the shard's latest removal of a dropped owner's rows.
 	lastRemoval clock.Seq
 
-	// What the open batch has still to say; see Seal.
-	dirty    bool
-	bookkept bool // the books are in the batch or stored
-	touched  map[*tableState]struct{}
+	// The state that Seal has yet to write to the open batch.
+	dirty         bool
+	summaryStored bool // the txSummary is unchanged since it was last written
+	touched       map[*tableState]struct{}
 }
 
 type tableState struct {
 	fence command.Fence
 	table table.Table
-	delta int // of live rows, not in the batch yet
-	// count is the number of live rows that the last sealed batch has, once it was
-	// read: a dropped batch is followed by Reload.
+	delta int // change in the number of live rows that Seal has yet to write
+	// count is the number of live rows as of the last sealed batch, valid if
+	// counted is set. If that batch is discarded, Reload resets it.
 	count   int64
 	counted bool
 }
 
-// Keys in a shard's own partition. See docs/format/shard.md.
+// Key prefixes in a shard's own partition, each as "rest of the key -> value".
+// See docs/format/shard.md.
 const (
 	keyApplied  = "a" // -> last applied seq
 	keyFence    = "f" // table id -> fence
@@ -119,26 +123,26 @@ const (
 	keyRequest  = "q" // request id -> seq, hash, result
 	keyExpiry   = "e" // seq, request id -> nothing
 	keyClients  = "n" // sender, bucket -> the last numbered request of some clients
-	keyWindow   = "h" // node -> its last entries
+	keyWindow   = "h" // node -> the tickets of its latest log entries
 	keyEpoch    = "p" // -> highest epoch
 	keyBarrier  = "v" // -> newest format of commands, on the system shard
 	keyIntent   = "t" // transaction -> seq of its prepare, command
-	keyResolved = "r" // transaction -> seq of its end
+	keyResolved = "r" // transaction -> seq at which it was resolved
 	keyDecision = "d" // transaction -> decision, on the system shard
-	keyBooks    = "w" // -> number of intents, seqs of other shards
-	keyName     = "j" // span of time, table, owner -> nothing
-	keyJournal  = "k" // -> who writes the journal, and where it begins
+	keySummary  = "w" // -> number of intents, seqs of other shards
+	keyEntry    = "j" // span of time, table, owner -> nothing; a journal entry
+	keyJournal  = "k" // -> journal header: standalone or cluster, and where it begins
 	keyReadMark = "m" // hash of a table and an owner -> seq of the last commit that read them
 	keyRemoval  = "o" // hash of an owner -> seq of the last removal of their rows
 	keyAttempt  = "u" // -> attempt of a split, end of its pause
 )
 
-// Open loads the state of all shards and makes what a new store lacks.
+// Open loads the state of all shards, and creates their partitions in a new store.
 func Open(db *store.DB) (*Machine, error) {
-	m := &Machine{db: db, reads: command.MaxVersion()}
+	m := &Machine{db: db, maxVersion: command.MaxVersion()}
 	m.shards.Store(new([]*shard))
 	last := db.LastShard()
-	for _, p := range db.Partitions() { // the system shard may be half installed
+	for _, p := range db.Partitions() { // a snapshot of the system shard may be partly installed
 		if id, _ := p.Name.UserShard(); p.Name == keyspace.Shard(id) {
 			last = max(last, id)
 		}
@@ -150,13 +154,13 @@ func Open(db *store.DB) (*Machine, error) {
 	err := m.Reload(v)
 	v.Release()
 	if err == nil {
-		err = m.dropLeft()
+		err = m.dropEmptiedTables()
 	}
 	return m, err
 }
 
-// Reload reads the state as of v, as after a batch that is not to be committed;
-// v is the state before it.
+// Reload replaces the in-memory state of all shards with that in v. Call it
+// after discarding a batch, with the view from before that batch.
 func (m *Machine) Reload(v *store.View) error {
 	for _, s := range m.all() {
 		if err := m.ReloadShard(s.id, v); err != nil {
@@ -174,7 +178,7 @@ func (s *shard) load(db *store.DB, v *store.View) error {
 	s.last, s.lastRemoval, s.dirty = last, last, false
 	s.tables = make(map[ident.TableID]*tableState)
 	s.touched = make(map[*tableState]struct{})
-	s.tops, s.oldestRequest = newTops(), 0
+	s.maxKeys, s.oldestRequest = newMaxKeys(), 0
 	if err := s.senders.load(v, s.part); err != nil {
 		return err
 	}
@@ -184,7 +188,7 @@ func (s *shard) load(db *store.DB, v *store.View) error {
 	if err := s.loadIntents(v); err != nil {
 		return err
 	}
-	return each(v, s.part, keyFence, func(_, val []byte) error {
+	return scanPrefix(v, s.part, keyFence, func(_, val []byte) error {
 		f, err := parseFence(val)
 		if err != nil {
 			return err
@@ -193,8 +197,7 @@ func (s *shard) load(db *store.DB, v *store.View) error {
 	})
 }
 
-// ReloadShard is Reload for one shard, whose partitions were replaced by what
-// another replica has.
+// ReloadShard is Reload for one shard, for example after a snapshot has replaced its partitions.
 func (m *Machine) ReloadShard(id ident.ShardID, v *store.View) error {
 	s, err := m.shard(id)
 	if err != nil {
@@ -225,11 +228,11 @@ func (s *shard) addTable(db *store.DB, f command.Fence) error {
 	if err != nil {
 		return err
 	}
-	t.table = table.Table{Part: part.Unguarded()} // see moved
+	t.table = table.Table{Part: part.Unguarded()} // checkOwners does the guard's job
 	return nil
 }
 
-func each(v *store.View, p store.Partition, prefix string, f func(k, val []byte) error) error {
+func scanPrefix(v *store.View, p store.Partition, prefix string, f func(k, v []byte) error) error {
 	lo := []byte(prefix)
 	it := v.Scan(p, store.Range{Lo: lo, Hi: []byte{lo[0] + 1}})
 	defer it.Close()
@@ -253,7 +256,7 @@ func AppliedSeq(v *store.View, p store.Partition) (clock.Seq, error) {
 	return clock.Seq(binary.BigEndian.Uint64(val)), nil
 }
 
-// Partition returns the partition with a shard's own state.
+// Partition returns the partition that holds a shard's own state, such as fences and requests.
 func (m *Machine) Partition(id ident.ShardID) (store.Partition, error) {
 	s, err := m.shard(id)
 	if err != nil {
@@ -294,9 +297,9 @@ func (m *Machine) grow(last ident.ShardID) error {
 			return err
 		}
 		s := &shard{id: id, part: part, tables: make(map[ident.TableID]*tableState),
-			touched: make(map[*tableState]struct{}), tops: newTops(), locks: newLocks(), bookkept: true,
+			touched: make(map[*tableState]struct{}), maxKeys: newMaxKeys(), locks: newLocks(),
 			windows: make(map[ident.NodeID]*window), intents: make(map[command.Tx]*intent),
-			deps: make(map[ident.ShardID]clock.Seq)}
+			deps: make(map[ident.ShardID]clock.Seq), summaryStored: true}
 		s.split.initial = m.db.Shards()
 		s.senders.bit, s.senders.highest = 1<<(id%shardsPerBlock), new([senderBuckets]atomic.Uint64)
 		if id%shardsPerBlock == 0 {
@@ -317,8 +320,8 @@ func (m *Machine) Last() clock.Seq {
 	return most
 }
 
-// SkipTo moves every shard above ceiling after a restart: seqs up to
-// there may have been given and lost. The gaps are recorded in b.
+// SkipTo advances every shard to ceiling after a restart, and records the skipped seqs as a gap.
+// They must not be reused, because readers may have seen them on writes that were then lost.
 func (m *Machine) SkipTo(b *store.Batch, v *store.View, ceiling clock.Seq) error {
 	for _, s := range m.all() {
 		if ceiling > s.last {
@@ -328,23 +331,22 @@ func (m *Machine) SkipTo(b *store.Batch, v *store.View, ceiling clock.Seq) error
 	return m.Seal(b, v)
 }
 
-// skipTo records the gap between the shard's last seq and a higher one, which becomes its last.
+// skipTo advances the shard's last seq to seq, and records the seqs in between as a gap.
 func (s *shard) skipTo(b *store.Batch, seq clock.Seq) {
 	key := binary.BigEndian.AppendUint64([]byte(keyGap), uint64(seq))
 	b.Put(s.part, key, binary.BigEndian.AppendUint64(nil, uint64(s.last)))
 	s.last, s.dirty = seq, true
 }
 
-// InGap reports whether seq was skipped by a restart or a recovery, so that nobody can
-// say what a reader holding it has seen.
+// InGap reports whether a restart or a recovery has skipped seq. A reader with
+// such a cursor may have seen changes that were lost.
 func InGap(v *store.View, p store.Partition, seq clock.Seq) (bool, error) {
 	_, in, err := gapAt(v, p, seq)
 	return in, err
 }
 
-// Settled returns the place of a reader who has read all up to seq, and nothing that was not
-// durable: where a restart has skipped seq it is the end of the gap, since nothing is
-// between them.
+// Settled returns a valid cursor for a reader that has read all changes up to seq, and only
+// durable ones. That is seq, capped at the applied seq, or the end of the gap that contains it.
 func Settled(v *store.View, p store.Partition, seq clock.Seq) (clock.Seq, error) {
 	applied, err := AppliedSeq(v, p)
 	if err != nil {
@@ -357,7 +359,7 @@ func Settled(v *store.View, p store.Partition, seq clock.Seq) (clock.Seq, error)
 	return seq, nil
 }
 
-// gapAt returns the first seq behind the gap that seq is in, if it is in one.
+// gapAt reports whether seq is in a gap of skipped seqs, and if so returns the first seq after it.
 func gapAt(v *store.View, p store.Partition, seq clock.Seq) (end clock.Seq, in bool, err error) {
 	// Gaps don't overlap, so only the first one that ends after seq can have it.
 	lo := binary.BigEndian.AppendUint64([]byte(keyGap), uint64(seq)+1)
@@ -376,19 +378,18 @@ func gapAt(v *store.View, p store.Partition, seq clock.Seq) (end clock.Seq, in b
 	return clock.Seq(binary.BigEndian.Uint64(key[1:])), true, nil
 }
 
-// Seal adds to b what the batch's commands left to be written once: each
-// touched shard's applied seq and each touched table's row count. v is the
-// state before b.
+// Seal completes a batch with the state that is written once per batch instead of
+// once per command, such as applied seqs and row counts. v is the state before b.
 func (m *Machine) Seal(b *store.Batch, v *store.View) error {
 	for _, s := range m.all() {
 		if !s.dirty {
 			continue
 		}
 		s.dirty = false
-		s.tops.batch++
+		s.maxKeys.batch++
 		b.Put(s.part, []byte(keyApplied), binary.BigEndian.AppendUint64(nil, uint64(s.last)))
 		s.sealWindows(b)
-		s.sealBooks(b)
+		s.sealSummary(b)
 		for t := range s.touched {
 			if err := t.seal(b, v); err != nil {
 				return err

@@ -10,9 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A shard keeps the last numbered request of each client for ever. To bound that without a scan,
-// whose result would depend on how commands are batched, a sender's clients are spread over
-// buckets, each of which keeps the clients that wrote last.
+// A shard keeps the number of each client's last numbered request without a time limit.
+// Evicting by a scan would depend on how commands are batched. Instead, each user's clients
+// are hashed into buckets, and a bucket keeps only the clients that wrote most recently.
 const (
 	clientBuckets    = 64
 	clientsPerBucket = 16
@@ -27,9 +27,9 @@ var (
 		"this or a higher number in its request_id; use increasing numbers")
 )
 
-// numbered locates a numbered request.
+// numbered holds a numbered request's client hash and number, and the key of the client's bucket.
 type numbered struct {
-	key            []byte // of the bucket
+	key            []byte
 	client, number uint64
 }
 
@@ -58,8 +58,8 @@ func (n numbered) find(bucket []byte) int {
 	return -1
 }
 
-// recallNumbered answers a numbered request whose client has already written with that number or a
-// higher one. It is for requests without a record of their own.
+// recallNumbered refuses a numbered request whose client has already written with that number
+// or a higher one, and then reports found. It is the fallback for requests that have no record.
 func recallNumbered(get func(key []byte) ([]byte, bool, error), r *command.Request) (
 	out Outcome, found bool, err error,
 ) {
@@ -82,8 +82,8 @@ func recallNumbered(get func(key []byte) ([]byte, bool, error), r *command.Reque
 	return Outcome{Err: errOutOfOrder}, true, nil
 }
 
-// rememberNumbered records a numbered request as the last one of its client.
-func (s *shard) rememberNumbered(b *store.Batch, v *store.View, r *command.Request) error {
+// recordNumbered stores a request's number as its client's latest, if the request is numbered.
+func (s *shard) recordNumbered(b *store.Batch, v *store.View, r *command.Request) error {
 	n, ok := numberedOf(r)
 	if !ok {
 		return nil

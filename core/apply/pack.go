@@ -10,9 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// pack stages the edits of packed full-text indexes that are still valid, and counts them.
+// pack applies the edits that compact packed full-text indexes, and counts them in
+// Outcome.Edited. It skips an edit whose inputs have changed since it was computed.
 func (s *shard) pack(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
-	out := Outcome{Seq: s.next(c)}
+	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
 	for i := range c.Packs {
 		e := &c.Packs[i]
@@ -46,7 +47,8 @@ func (s *shard) pack(b *store.Batch, v *store.View, c *command.Command) (Outcome
 	return out, nil
 }
 
-// validateEdit reports whether an edit may be applied, and returns the recent entries to delete.
+// validateEdit reports whether the keys that an edit expects are unchanged. consumed lists the
+// unpacked entries that it has merged and that were not rewritten since, which can be deleted.
 func validateEdit(b *store.Batch, v *store.View, part store.Partition, e *textblock.Edit) (
 	consumed [][]byte, valid bool, err error,
 ) {
@@ -75,8 +77,9 @@ func validateEdit(b *store.Batch, v *store.View, part store.Partition, e *textbl
 
 // putEntry stages an index entry of a write.
 //
-// While the shard still takes writes of an older schema, the index may have just become packed.
-// Those writes would not update a recent entry, so it is stored as pending, which is always true.
+// While the shard still accepts writes of an older schema, the index may have
+// just become packed. Those writes would not update the row's unpacked entry, so
+// it is stored as textblock.Pending, which makes searches read the row itself.
 func (t *tableState) putEntry(b *store.Batch, w *command.Write, e row.Entry) {
 	if textblock.IsRecent(e.Index) && w.Schema > t.fence.Min {
 		e.Columns = []byte(textblock.Pending)

@@ -5,7 +5,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// place stages what a table had elsewhere, as it is.
+// place stages a command.Place, which copies raw keys into a table, as a
+// restore does. It checks no preconditions and writes no history.
 func (s *shard) place(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
 	p := c.Place
 	if p.Table == 0 {
@@ -13,9 +14,9 @@ func (s *shard) place(b *store.Batch, v *store.View, c *command.Command) (Outcom
 	}
 	t := s.tables[p.Table]
 	if t == nil || t.fence.Dropped {
-		return replan, nil
+		return staleSchema, nil
 	}
-	out := Outcome{Seq: s.next(c)}
+	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
 	part := t.table.Part
 	b.Grow(len(p.Gone) + len(p.Pairs))

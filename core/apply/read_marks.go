@@ -11,12 +11,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// A shard records when a commit last relied on an owner's rows of a table, so that a slow statement
-// sees its rivals from all nodes; see docs/adr/0079-read-then-write.md.
+// A read mark records the seq of the last commit that depended on a read of an owner's rows
+// of a table. With it, a slow statement that skips read validation detects conflicting
+// commits from all nodes; see core/commit/slow_reads.go and docs/adr/0079-read-then-write.md.
 //
-// Tables and owners share 65,536 marks by a hash, so the marks identify nobody and take bounded
-// space. A new shard needs none of its parent's, because a command.Unread is sent to the shard that
-// its statement has read.
+// Tables and owners are hashed to 65,536 marks, so the marks contain no user id
+// and take bounded space. After a split, the new shard needs none of its parent's,
+// because a command.Unread is sent to the shard that its statement has read.
 //
 // A mark of table 0 records the removal of a dropped owner's rows, and refuses the writes that were
 // planned before it; see docs/adr/0022-dropped-users.md. These marks have their own keys, which a
@@ -50,13 +51,13 @@ func (s *shard) markReads(b *store.Batch, writes []command.Write, seq clock.Seq)
 	}
 }
 
-// checkUnread evaluates a command.Unread. Intents count, because their reads may have been
-// validated already.
+// checkUnread refuses w if its table and owner were marked after the seq w.Expect.
+// Marks in intents count too, because their reads may have been validated already.
 func (s *shard) checkUnread(b *store.Batch, v *store.View, w *command.Write) (Outcome, error) {
 	refusal := targetWasRead
 	switch {
 	case w.Table == 0 && w.Expect >= max(s.lastRemoval, s.split.Born):
-		return Outcome{}, nil // saves nearly every insert a read
+		return Outcome{}, nil // no removal since; this saves most inserts a store read
 	case w.Table == 0:
 		refusal = ownerWasRemoved
 	case s.isPrepared(command.MarkRead, w):
@@ -74,10 +75,11 @@ func (s *shard) checkUnread(b *store.Batch, v *store.View, w *command.Write) (Ou
 	return Outcome{}, nil
 }
 
-// checkRemoval makes the removal of an owner wait for prepared writes, which can't be refused.
+// checkRemoval refuses the removal of an owner as Locked while an intent writes
+// rows for them, because a prepared write can no longer be refused.
 func (s *shard) checkRemoval(mark *command.Write) Outcome {
 	if mark.Table == 0 && s.isPrepared(command.Unread, mark) {
-		return locked
+		return lockedByIntent
 	}
 	return Outcome{}
 }

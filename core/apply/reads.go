@@ -16,20 +16,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// A command.Unchanged is checked against the history, so it costs little unless the owner's rows of
-// the table have changed since the read:
+// A read condition (command.Unchanged) is checked against the table's history,
+// so it costs little unless the owner's rows have changed since the read:
 //
-//  1. The change index gives the primary keys that were written after the read. Standing intents
-//     add theirs, because they may have been validated already.
+//  1. The change index yields the primary keys that were written after the read. The keys
+//     of unresolved intents count too, because those may have been validated already.
 //  2. A span of the primary key has changed if it contains one of these keys.
-//  3. A span of a secondary index has changed if one of its entries belongs to such a row, or if it
-//     has lost an entry, which shows in their number.
+//  3. A span of a secondary index has changed if one of its entries belongs to
+//     such a row, or if its number of entries differs, which reveals a removal.
 //
 // Replicas end their batches at different commands, so every scan includes the open batch, and no
 // verdict depends on the order in which keys are found.
 
-// maxValidatedKeys bounds the keys that the conditions of one command examine. Beyond it they fail.
-// Large conditions may together examine readset.MaxEntries index entries more.
+// maxValidatedKeys limits the keys that are examined to validate one command's reads. Beyond it
+// the command is refused. Conditions marked as Large raise the limit by up to readset.MaxEntries.
 const maxValidatedKeys = 100_000
 
 var errTooManyKeys = errors.New("apply: too many keys to validate")
@@ -38,22 +38,22 @@ var readChanged = Outcome{Err: fault.New(fault.TransactionConflict,
 	"a concurrent write changed rows that a statement, policy or procedure had read; nothing was "+
 		"written, so run it again")}
 
-// readValidator checks conditions against one state of a shard.
+// readValidator checks a command's read conditions against one state of a shard.
 type readValidator struct {
 	batch   *store.Batch
 	view    *store.View
 	shard   store.Partition
 	journal journal
-	intents []*command.Command // of other transactions
+	intents []*command.Command // the prepared writes of other transactions
 
-	staged   map[keyspace.Name][][]byte // see stagedKeys
+	staged   map[keyspace.Name][][]byte // cache for stagedKeys
 	examined int
 	extra    int // keys that large conditions have added to maxValidatedKeys
 }
 
 // checkReads refuses a command whose reads are out of date.
 //
-// REQUIRES: meet has accepted the command, so the tables of its writes exist.
+// REQUIRES: checkWrites has accepted the command, so the tables of its writes exist.
 func (s *shard) checkReads(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
 	first := c.FirstUnchanged()
 	if first == len(c.Writes) {
@@ -91,7 +91,8 @@ func (m *Machine) ValidateReads(v *store.View, c *command.Command, own command.T
 	return out, nil
 }
 
-// validateReads is ValidateReads with the intents for whose keys counts is true.
+// validateReads checks the read conditions of c, considering only the intents
+// whose key counts accepts.
 func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([]byte) bool) (
 	out Outcome, err error,
 ) {
@@ -105,7 +106,7 @@ func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([
 	if err := r.loadIntents(counts); err != nil {
 		return out, err
 	}
-	split := splitting{initial: m.db.Shards()}
+	split := shardSplit{initial: m.db.Shards()}
 	if split.SplitState, err = v.SplitState(c.Shard); err != nil {
 		return out, err
 	}
@@ -114,12 +115,12 @@ func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([
 		if split.refuses(c.Shard, w) {
 			return Outcome{Err: store.ErrMoved, Refused: i}, nil
 		}
-		fence, told, err := Told(v, r.shard, w.Table)
+		fence, fenced, err := Told(v, r.shard, w.Table)
 		if err != nil {
 			return out, err
 		}
-		out = replan
-		if part, ok := m.db.Partition(fence.Partition); ok && told && !fence.Dropped &&
+		out = staleSchema
+		if part, ok := m.db.Partition(fence.Partition); ok && fenced && !fence.Dropped &&
 			w.Schema >= fence.Min {
 			out, err = r.check(table.Table{Part: part.Unguarded()}, w)
 		}
@@ -132,11 +133,11 @@ func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([
 }
 
 func (r *readValidator) loadIntents(counts func(key []byte) bool) error {
-	books, err := readBooks(r.view, r.shard)
-	if err != nil || books.standing == 0 {
+	summary, err := readSummary(r.view, r.shard)
+	if err != nil || summary.intents == 0 {
 		return err
 	}
-	return each(r.view, r.shard, keyIntent, func(key, val []byte) error {
+	return scanPrefix(r.view, r.shard, keyIntent, func(key, val []byte) error {
 		if !counts(key) {
 			return nil
 		}
@@ -178,15 +179,15 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 				continue
 			}
 			if changed[string(other.PK)] = struct{}{}; addsEntryTo(cover, other) {
-				return locked, nil
+				return lockedByIntent, nil
 			}
 		}
 	}
 	if overlaps, err := r.overlaps(t, w.User, read, changed); overlaps || err != nil {
 		if read.Large && errors.Is(err, errTooManyKeys) {
-			return locked, nil // another order of the keys might have found an overlap first
+			return lockedByIntent, nil // as for an overlap, so that the order of keys doesn't matter
 		}
-		return locked, err
+		return lockedByIntent, err
 	}
 	return Outcome{}, nil
 }
@@ -196,7 +197,7 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 func (r *readValidator) changedKeys(t table.Table, w *command.Write, anyOwner bool) (
 	keys map[string]struct{}, complete bool, err error,
 ) {
-	trimmed, err := t.Trimmed(r.view) // a trim has a batch of its own
+	trimmed, err := t.Trimmed(r.view) // the view suffices: a trim is alone in its batch
 	if err != nil || trimmed > w.Expect {
 		return nil, false, err
 	}
@@ -229,7 +230,7 @@ func (r *readValidator) recentOwners(w *command.Write) (owners []ident.UserID, e
 	span := store.Range{Lo: appendSpan(nil, spanOf(w.Expect+1)), Hi: []byte(keyJournal)}
 	err = r.scan(r.shard, span, func(key, _ []byte) (bool, error) {
 		e, err := parseEntry(key)
-		if e.Table == w.Table && e.note == 0 {
+		if e.Table == w.Table && e.event == 0 {
 			owners = append(owners, e.Owner)
 		}
 		return true, err
@@ -305,8 +306,8 @@ func (r *readValidator) stagedKeys(p store.Partition) [][]byte {
 	return keys
 }
 
-// scan calls f, in no particular order and until it returns false, with the pairs that a range has
-// after the open batch.
+// scan calls f with each key and value in a range, including the changes in the
+// open batch, in no particular order. It stops when f returns false.
 func (r *readValidator) scan(
 	p store.Partition, span store.Range, f func(key, val []byte) (bool, error),
 ) (err error) {

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/binary"
+	"errors"
 	"math"
 	"time"
 
@@ -11,16 +12,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// requestLife is how long a repeated request is recognised, in seq time.
+// requestLife is how long a request record is kept to recognize retries, by the time in seqs.
 const requestLife = 24 * time.Hour
 
-// expireAtOnce bounds the request records that one command cleans up. It is
-// above 1, so that records go faster than they come.
+// expireAtOnce limits the expired records that one command deletes. It is above
+// 1, so that records are deleted faster than they are added.
 const expireAtOnce = 4
 
-// repeat answers a command whose request was applied before. done is false
-// when it was not.
-func (s *shard) repeat(b *store.Batch, v *store.View, c *command.Command) (
+// findRepeat reports whether a command's request id has been used before. If so, the
+// outcome has the saved result or an error, and the command must not be applied.
+func (s *shard) findRepeat(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
 	if out, done, err = s.repeatRecent(b, v, c); done || err != nil || !c.Request.Numbered {
@@ -31,7 +32,7 @@ func (s *shard) repeat(b *store.Batch, v *store.View, c *command.Command) (
 	}, c.Request)
 }
 
-// repeatRecent is repeat for the requests of the last day.
+// repeatRecent is the part of findRepeat that checks the request records of the last day.
 func (s *shard) repeatRecent(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
@@ -58,8 +59,8 @@ func (s *shard) repeatRecent(b *store.Batch, v *store.View, c *command.Command) 
 var errOtherStatement = fault.New(fault.InvalidParameter,
 	"this request_id was used for another statement; use a new id for each request")
 
-// remember records a request beside its writes, and forgets a few expired ones.
-func (s *shard) remember(b *store.Batch, v *store.View, r *command.Request, seq clock.Seq) error {
+// putRequest stages a request's record, with its result, and deletes a few expired records.
+func (s *shard) putRequest(b *store.Batch, v *store.View, r *command.Request, seq clock.Seq) error {
 	s.senders.add(r.ID)
 	val := binary.BigEndian.AppendUint64(make([]byte, 0, 16+len(r.Result)), uint64(seq))
 	val = binary.BigEndian.AppendUint64(val, r.Hash)
@@ -68,8 +69,8 @@ func (s *shard) remember(b *store.Batch, v *store.View, r *command.Request, seq 
 	return s.forgetExpired(b, v)
 }
 
-// forgetExpired deletes a few expired requests. It starts at the oldest one that it saw last time,
-// so it reads nothing until that one expires, and never steps over its own earlier deletions.
+// forgetExpired deletes a few expired request records. It starts at the oldest one that it saw
+// last time, so it reads nothing until that expires, and does not scan its own tombstones again.
 func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 	below := clock.SeqAt(s.last.Time().Add(-requestLife))
 	if below <= s.oldestRequest {
@@ -100,8 +101,9 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 	return it.Err()
 }
 
-// Recall looks a request up as of a view, before anything is planned for it.
-// found is false when it is unknown or expired at now.
+// Recall looks up a request in a shard's own partition p, so that a retry need
+// not be planned. If found, the outcome has the saved result or an error.
+// Records that have expired at now are ignored.
 func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
@@ -111,7 +113,7 @@ func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq)
 	return recallNumbered(func(key []byte) ([]byte, bool, error) { return v.Get(p, key) }, r)
 }
 
-// recallRecent is Recall for the requests of the last day.
+// recallRecent is the part of Recall that checks the request records of the last day.
 func recallRecent(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
@@ -178,4 +180,38 @@ func requestKey(id string) []byte { return []byte(keyRequest + id) }
 func expiryKey(seq clock.Seq, id string) []byte {
 	key := append(make([]byte, 0, len(keyExpiry)+8+len(id)), keyExpiry...)
 	return append(binary.BigEndian.AppendUint64(key, uint64(seq)), id...)
+}
+
+// EachRequest calls f for the requests that a shard has recorded after a seq, oldest first.
+// It skips those whose id wanted rejects. Neither function may retain its arguments.
+func EachRequest(v *store.View, p store.Partition, after clock.Seq, wanted func(id []byte) bool,
+	f func(id []byte, seq clock.Seq, result []byte) error,
+) (err error) {
+	it := v.Scan(p, store.Range{Lo: expiryKey(after+1, ""), Hi: expiryKey(math.MaxInt64, "")})
+	defer func() { err = errors.Join(err, it.Close()) }()
+	const head = len(keyExpiry) + 8
+	for it.Next() {
+		key := it.Key()
+		if len(key) < head {
+			return errRequest
+		}
+		if !wanted(key[head:]) {
+			continue
+		}
+		val, found, err := v.Get(p, requestKey(string(key[head:])))
+		if err != nil {
+			return err
+		}
+		if !found {
+			continue
+		}
+		rec, err := parseRequest(val)
+		if err == nil && uint64(rec.seq) == binary.BigEndian.Uint64(key[len(keyExpiry):]) {
+			err = f(key[head:], rec.seq, rec.result)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return it.Err()
 }

@@ -11,13 +11,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// requestsAtOnce is how many records an increment reads in the order of their keys, in which one
-// call to a remote shard returns many.
+// requestsAtOnce is the number of request records that an incremental backup sorts
+// by key before it reads them, so that one call to a remote shard returns many.
 const requestsAtOnce = 4096
 
-// BackUpRequests calls f, in no order, with the keys by which a shard recognizes the requests that
-// succeeded after a seq. A value begins with a seq, and a command.Place for table 0 restores the
-// pair. It reads only records whose id wanted accepts. Neither function may keep its bytes.
+// BackUpRequests calls f, in no order, with the keys and values that a shard needs
+// to recognize retries of the requests that succeeded after a seq. Each value
+// begins with a seq, and a command.Place for table 0 restores the pair. It skips
+// records whose id wanted rejects. Neither function may retain its arguments.
 func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted func(id []byte) bool,
 	f func(key, val []byte) error,
 ) error {
@@ -32,10 +33,10 @@ func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted fu
 		}
 		return f(key, val)
 	}
-	if (requestRecord{seq: after}).expired(last) { // so the records don't have all clients' numbers
-		return cmp.Or(each(v, p, keyClients, func(key, val []byte) error {
+	if (requestRecord{seq: after}).expired(last) { // records have expired; add the clients' numbers
+		return cmp.Or(scanPrefix(v, p, keyClients, func(key, val []byte) error {
 			return f(key, append(binary.BigEndian.AppendUint64(nil, uint64(last)), val...))
-		}), each(v, p, keyRequest, record))
+		}), scanPrefix(v, p, keyRequest, record))
 	}
 	it := v.Scan(p, store.Range{Lo: expiryKey(after+1, ""), Hi: expiryKey(clock.MaxSeq, "")})
 	defer it.Close()
@@ -74,7 +75,7 @@ func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Comman
 			return Outcome{Err: errRequest}, nil
 		}
 	}
-	s.last, s.dirty = s.next(c), true
+	s.last, s.dirty = s.nextSeq(c), true
 	for _, p := range c.Place.Pairs {
 		if id, ok := bytes.CutPrefix(p.Key, []byte(keyRequest)); ok {
 			err = cmp.Or(err, s.restoreRequest(b, v, string(id), p.Value))
@@ -100,7 +101,7 @@ func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []b
 	if err != nil || r.expired(s.last) {
 		return err
 	}
-	// A retry that came before the restore has recorded an error, such as a missing table.
+	// Overwrite a recorded error too: a retry before the restore may have failed on a missing table.
 	if here, missing := parseRequest(stored); missing != nil || here.failed() || here.seq < r.seq {
 		s.senders.add(id)
 		s.oldestRequest = min(s.oldestRequest, r.seq)

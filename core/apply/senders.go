@@ -14,8 +14,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A request may have been recorded in any shard, but nearly all requests are new. Two tests in
-// memory rule out a shard without reading the store:
+// A request may have been recorded in any shard, but nearly all requests are new. Two
+// in-memory tests rule out a shard without reading the store. Both use the request's
+// "sender", the prefix of its id that names the caller and the user acted for:
 //
 //   - A Bloom filter has the shard's senders. For numbered requests it has their clients instead,
 //     each of which writes for one owner, and so to one shard.
@@ -35,12 +36,13 @@ import (
 
 const (
 	shardsPerBlock = 32
-	// The blocks of a new Machine share filterWords, but each gets at least minBlockWords. That is
-	// 2 MiB up to 256 shards, and 8 KiB a shard from there on.
+	// filterWords is the total size of a Machine's filter blocks, but each has at least
+	// minBlockWords. That is 2 MiB for up to 256 shards, and 8 KiB per shard beyond that.
 	filterWords   = 1 << 19
 	minBlockWords = 1 << 16
+	// senderBuckets is the number of hash buckets for which a shard keeps the highest request id.
 	senderBuckets = 1 << 10
-	// loadStepKeys is the number of buckets, clients and senders that one step of loading reads.
+	// loadStepKeys limits the store keys that one step of loading a filter reads.
 	loadStepKeys = 1024
 
 	// firstStatement follows the sender in the id of a request's first statement.
@@ -52,7 +54,7 @@ const (
 // filterBlock has the Bloom filters of shardsPerBlock consecutive shards.
 type filterBlock struct {
 	words   []atomic.Uint32
-	loading atomic.Uint32 // the shards whose filters are incomplete
+	loading atomic.Uint32 // one bit for each shard whose filter is still incomplete
 }
 
 func newFilterBlock(last ident.ShardID) *filterBlock {
@@ -60,7 +62,7 @@ func newFilterBlock(last ident.ShardID) *filterBlock {
 	return &filterBlock{words: make([]atomic.Uint32, size)}
 }
 
-// wordsOf returns the words that have the bits of a hash.
+// wordsOf returns the three words of the Bloom filter that a hash selects.
 func (b *filterBlock) wordsOf(hash uint64) (words [3]*atomic.Uint32) {
 	for i := range words {
 		words[i] = &b.words[(hash>>(21*i)%(1<<21))*uint64(len(b.words))>>21]
@@ -68,9 +70,9 @@ func (b *filterBlock) wordsOf(hash uint64) (words [3]*atomic.Uint32) {
 	return words
 }
 
-// match returns the shards that may have a request, as bits.
+// match returns a bit mask of the block's shards that may have a record of the request.
 func (b *filterBlock) match(k filterKey) uint32 {
-	shards := b.loading.Load() // first, because loading may end during the lookup
+	shards := b.loading.Load() // read this first, because loading may end during the lookup
 	if k.client != k.record {
 		shards |= b.matchHash(k.client)
 	}
@@ -80,17 +82,18 @@ func (b *filterBlock) match(k filterKey) uint32 {
 func (b *filterBlock) matchHash(hash uint64) uint32 {
 	words := b.wordsOf(hash)
 	shards := words[0].Load()
-	if shards != 0 { // else two cache misses are saved
+	if shards != 0 { // usually 0, which saves two cache misses
 		shards &= words[1].Load() & words[2].Load()
 	}
 	return shards
 }
 
-// senders is the filter of one shard. It is safe for concurrent use.
+// senders is one shard's in-memory filter of recorded request ids. It may report
+// false positives, but no false negatives. It is safe for concurrent use.
 type senders struct {
 	block   *filterBlock
 	bit     uint32
-	highest *[senderBuckets]atomic.Uint64 // rank among the first statements of requests
+	highest *[senderBuckets]atomic.Uint64 // the highest rank of a request id in each bucket
 
 	mu   sync.Mutex // guards next, and changes of the shard's bit in block.loading
 	next *string    // the key at which loading continues; nil if it is complete
@@ -98,8 +101,8 @@ type senders struct {
 
 var senderSeed = maphash.MakeSeed()
 
-// senderOf returns the prefix of a request's id that names the caller and whom they act for. It is
-// "" for an id of another form.
+// senderOf returns the prefix of a request id that names the caller and the
+// user acted for. It is "" for an id of another form.
 func senderOf(id string) string {
 	_, rest, _ := strings.Cut(id, "\x00")
 	if _, rest, ok := strings.Cut(rest, "\x00"); ok {
@@ -108,16 +111,17 @@ func senderOf(id string) string {
 	return ""
 }
 
-// splitID splits a request's id into the sender with the statement's number, and the client's id.
+// splitID splits a request id into head, the sender and statement number, and
+// own, the id that the client has chosen.
 func splitID(id string) (head, own string, ok bool) {
 	sender := senderOf(id)
 	_, own, ok = strings.Cut(id[len(sender):], "\x00")
 	return id[:len(id)-len(own)], own, ok && sender != ""
 }
 
-// clientPrefix returns a request's id up to the first colon after numberedPrefix. That is the
-// client of a numbered request, unless its name has a colon. Unlike with a client, all ids in one
-// range of keys have the same prefix.
+// clientPrefix returns a request id up to the first colon after numberedPrefix, and whether it has
+// that form. The prefix names the client, unless the client's name has a colon. Ids with the same
+// prefix are adjacent in the store, so loading can skip them; those of one client may not be.
 func clientPrefix(id string) (prefix string, ok bool) {
 	_, own, _ := splitID(id)
 	rest, numbered := strings.CutPrefix(own, numberedPrefix)
@@ -125,7 +129,7 @@ func clientPrefix(id string) (prefix string, ok bool) {
 	return id[:len(id)-len(rest)+len(name)], numbered && found
 }
 
-// clientHash returns the hash by which a client's number is stored.
+// clientHash returns the hash that identifies a client of numbered requests in its stored bucket.
 func clientHash(client string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(client)) // a hash never returns an error
@@ -135,11 +139,11 @@ func clientHash(client string) uint64 {
 // mix spreads the bits of a clientHash, whose values are close for similar names.
 func mix(hash uint64) uint64 { return maphash.Comparable(senderSeed, hash) }
 
-// filterKey is where a request id is in the filters.
+// filterKey holds the values by which a request id is looked up in the filters.
 type filterKey struct {
 	record uint64 // the hash of its sender or clientPrefix
 	client uint64 // the hash of its client, or record if it has none
-	rank   uint64 // 0, which no bucket is below, for all but first statements without a client
+	rank   uint64 // see rank; 0, which always passes, if numbered or not a first statement
 }
 
 func filterKeyOf(id string) filterKey {
@@ -156,8 +160,9 @@ func filterKeyOf(id string) filterKey {
 	return k
 }
 
-// rank reads the first 16 characters of a client's id as a hexadecimal number. It is monotonic for
-// any text: if a < b, then rank(a) <= rank(b). So the last record of a sender has the highest rank.
+// rank reads the first 16 characters of a client's request id as a hexadecimal
+// number. It is monotonic for any text: if a < b, then rank(a) <= rank(b). So a
+// sender's last record in key order has the highest rank.
 func rank(id string) (n uint64) {
 	for i := range min(len(id), 16) {
 		shift := 60 - 4*i
@@ -185,7 +190,7 @@ func (s *senders) addHash(hash uint64) {
 	}
 }
 
-// add adds the record of a request.
+// add adds a request id to the filter.
 func (s *senders) add(id string) {
 	k := filterKeyOf(id)
 	s.addHash(k.record)
@@ -195,7 +200,8 @@ func (s *senders) add(id string) {
 	}
 }
 
-// addStored adds a key of the shard's own partition, if it is a record or a bucket of clients.
+// addStored adds a key of the shard's own partition to the filter, if it is a
+// request record or a bucket of clients.
 func (s *senders) addStored(key string, val []byte) {
 	if id, ok := strings.CutPrefix(key, keyRequest); ok {
 		s.add(id)
@@ -213,7 +219,8 @@ func (s *senders) mayHave(k filterKey) bool {
 		s.block.match(k)&s.bit != 0 && k.rank <= s.highest[k.record%senderBuckets].Load()
 }
 
-// load begins to add the requests in p, whose keys were stored without being added.
+// load starts to fill the filter from the records in p, after a restart or a
+// snapshot. Until resumeLoad has completed that, the filter matches every request.
 func (s *senders) load(v *store.View, p store.Partition) error {
 	from := new(keyClients)
 	s.mu.Lock()
@@ -223,7 +230,7 @@ func (s *senders) load(v *store.View, p store.Partition) error {
 	return s.loadStep(v, p, from)
 }
 
-// resumeLoad takes the next step of loading, if there is one.
+// resumeLoad adds the next loadStepKeys keys to the filter, if it is incomplete.
 func (s *senders) resumeLoad(db *store.DB, p store.Partition) error {
 	s.mu.Lock()
 	from := s.next
@@ -231,7 +238,7 @@ func (s *senders) resumeLoad(db *store.DB, p store.Partition) error {
 	if from == nil {
 		return nil
 	}
-	v := db.View() // after reading next, so that it has the snapshot that is being loaded
+	v := db.View() // after reading s.next, so that v has the data being loaded
 	defer v.Release()
 	return s.loadStep(v, p, from)
 }
@@ -240,7 +247,7 @@ func (s *senders) loadStep(v *store.View, p store.Partition, from *string) error
 	next, err := s.addFrom(v, p, *from)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && s.next == from { // else loading has begun again
+	if err == nil && s.next == from { // otherwise load has restarted meanwhile
 		if s.next = next; next == nil {
 			s.block.loading.And(^s.bit)
 		}
@@ -248,8 +255,8 @@ func (s *senders) loadStep(v *store.View, p store.Partition, from *string) error
 	return err
 }
 
-// addFrom adds the buckets of clients and then the records, starting at a key. It returns the key
-// to continue at, or nil at the end.
+// addFrom adds up to loadStepKeys keys to the filter, starting at from: first the buckets of
+// clients, then the request records. It returns the key to continue at, or nil at the end.
 func (s *senders) addFrom(v *store.View, p store.Partition, from string) (*string, error) {
 	keys := v.Cursor(p, nil)
 	defer keys.Close()
@@ -268,7 +275,7 @@ func (s *senders) addFrom(v *store.View, p store.Partition, from string) (*strin
 		if from = key + "\x00"; !isRecord {
 			continue
 		}
-		// Skip the records that have the same bits.
+		// Skip the following records that would set the same bits in the filter.
 		head, own, ok := splitID(id)
 		if prefix, numbered := clientPrefix(id); numbered {
 			from = keyRequest + afterPrefix(prefix+":")

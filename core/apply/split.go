@@ -13,12 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// splitting is a shard's part in splits; see ADR 0073.
-type splitting struct {
+// shardSplit is a shard's state in the protocol that moves owners to a new shard; see ADR 0073.
+type shardSplit struct {
 	store.SplitState
 	initial int       // the number of user shards that the store was created with
-	attempt clock.Seq // the latest that has begun, paused or was aborted here
-	pause   clock.Seq // the end of the attempt's pause, or 0
+	attempt clock.Seq // the latest split attempt that was begun, paused or aborted here
+	pause   clock.Seq // the seq until which that attempt has paused writes, or 0
 }
 
 func (s *shard) loadSplit(v *store.View) (err error) {
@@ -44,15 +44,15 @@ func (s *shard) putAttempt(b *store.Batch, attempt, pause clock.Seq) {
 	b.Put(s.part, []byte(keyAttempt), binary.BigEndian.AppendUint64(val, uint64(pause)))
 }
 
-// has reports whether a shard with this state has an owner.
-func (x *splitting) has(id ident.ShardID, owner ident.UserID) bool {
+// has reports whether an owner belongs to shard id, whose state x is.
+func (x *shardSplit) has(id ident.ShardID, owner ident.UserID) bool {
 	return owner == "" || id == ident.SystemShard || x.Count == x.initial ||
 		x.Count > 0 && keyspace.Layout{Initial: x.initial, Count: x.Count}.Of(owner) == id
 }
 
-// refuses reports whether a write is for an owner that the shard does not have, or validates a read
-// of all owners from before it gave some away.
-func (x *splitting) refuses(id ident.ShardID, w *command.Write) bool {
+// refuses reports whether a write is for an owner of another shard, or validates
+// a read of all owners that was made before a split moved some of them away.
+func (x *shardSplit) refuses(id ident.ShardID, w *command.Write) bool {
 	if w.Op == command.Unchanged && id != ident.SystemShard && w.Expect < x.Seq {
 		if read, _ := readset.ParseCondition(w.Payload); read.AnyOwner {
 			return true
@@ -61,9 +61,9 @@ func (x *splitting) refuses(id ident.ShardID, w *command.Write) bool {
 	return !x.has(id, w.User)
 }
 
-// moved refuses a command for owners of another shard. So apply needs no guard of a view, which
-// depends on how far this node's replica of the system shard has come.
-func (s *shard) moved(c *command.Command) Outcome {
+// checkOwners refuses a command for an owner who belongs to another shard. It replaces the store's
+// own guard, which depends on this node's replica of the system shard and so is not deterministic.
+func (s *shard) checkOwners(c *command.Command) Outcome {
 	x := &s.split
 	if x.Count == x.initial {
 		return Outcome{}
@@ -84,16 +84,16 @@ func (s *shard) moved(c *command.Command) Outcome {
 var (
 	errPaused = fault.New(fault.TransactionConflict,
 		"the shard is paused for a moment by CLUSTER SPLIT; run it again")
-	errOvertaken = fault.New(fault.TransactionConflict,
+	errStaleSplitStep = fault.New(fault.TransactionConflict,
 		"a step of the split came too late, and will be repeated")
 )
 
-// admitDuringSplit refuses commands during a pause, and the steps of a split that are out of date.
-// Prepared transactions may still end.
+// admitDuringSplit refuses commands while a split has paused the shard, and
+// split steps that are out of date. Prepared transactions may still be resolved.
 func (s *shard) admitDuringSplit(c *command.Command) Outcome {
 	x, step := &s.split, c.Split
 	if step == nil {
-		if x.pause >= s.next(c) && c.Resolve == nil {
+		if x.pause >= s.nextSeq(c) && c.Resolve == nil {
 			return Outcome{Locked: true, Paused: true, Seq: x.pause, Err: errPaused}
 		}
 		return Outcome{}
@@ -116,17 +116,18 @@ func (s *shard) admitDuringSplit(c *command.Command) Outcome {
 	}
 	if edits := len(step.Ranges)+len(step.Gone)+len(step.Pairs) > 0; edits && step.Table != 0 {
 		if t := s.tables[step.Table]; t == nil || t.fence.Emptied {
-			return replan
+			return staleSchema
 		}
 	}
 	if !ok {
-		return Outcome{Err: errOvertaken}
+		return Outcome{Err: errStaleSplitStep}
 	}
 	return Outcome{}
 }
 
-// stepSplit stages the Split of an admitted command, and returns the partitions that it empties.
-// Any other command ends a pause, which has expired, so that the cut is refused.
+// stepSplit stages a command's split step, and returns the partitions that it
+// empties. Any other command, except a Resolve, clears an expired pause: the
+// new shard lacks its writes, so a late SplitCut must be refused.
 func (m *Machine) stepSplit(b *store.Batch, v *store.View, s *shard, c *command.Command) (
 	emptied []keyspace.Name, err error,
 ) {
@@ -137,14 +138,14 @@ func (m *Machine) stepSplit(b *store.Batch, v *store.View, s *shard, c *command.
 		}
 		return nil, nil
 	}
-	seq, before := s.next(c), x.SplitState
+	seq, before := s.nextSeq(c), x.SplitState
 	switch step.Step {
 	case command.SplitPlan:
 		x.SplitState = store.SplitState{Count: max(x.Count, step.State.Count),
 			Reserved: max(x.Reserved, step.State.Reserved), Phase: step.State.Phase, Seq: seq}
 	case command.SplitBegin:
 		s.putAttempt(b, step.Attempt, 0)
-		emptied = m.empty(b, s)
+		emptied = m.clearShard(b, s)
 	case command.SplitCopy, command.SplitPrune:
 		err = m.editKeys(b, v, s, step)
 	case command.SplitPause:
@@ -157,7 +158,7 @@ func (m *Machine) stepSplit(b *store.Batch, v *store.View, s *shard, c *command.
 	case command.SplitOpen:
 		if x.Count == 0 {
 			x.Count, x.Born = step.State.Count, seq
-			s.tops, s.oldestRequest = newTops(), 0
+			s.maxKeys, s.oldestRequest = newMaxKeys(), 0
 			err = s.loadJournal(v, m.writers())
 		}
 	case command.SplitPruned:

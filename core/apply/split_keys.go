@@ -14,15 +14,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// inherited lists the prefixes of the keys in a parent's own partition that its child needs.
-// Nothing says which owners a request has written for, so the child gets all records.
-const inherited = keyRequest + keyExpiry + keyClients + keyGap + keyBooks + keyName + keyJournal +
-	keyRemoval
+// inherited lists the key prefixes in a shard's own partition that a split copies to the new
+// shard. Request records don't name the owners that they wrote for, so all of them are copied.
+const inherited = keyRequest + keyExpiry + keyClients + keyGap + keySummary + keyEntry +
+	keyJournal + keyRemoval
 
-// Inherits reports whether a new shard needs a key of its parent's own partition. moves reports
-// whether the new shard gets an owner.
+// Inherits reports whether a split must copy a key of the parent shard's own
+// partition to the new shard. moves reports whether an owner moves to the new shard.
 func Inherits(key []byte, moves func(ident.UserID) bool) bool {
-	if bytes.HasPrefix(key, []byte(keyName)) {
+	if bytes.HasPrefix(key, []byte(keyEntry)) {
 		owner, _ := ownerIn(key)
 		return owner == "" || moves(owner)
 	}
@@ -31,7 +31,7 @@ func Inherits(key []byte, moves func(ident.UserID) bool) bool {
 
 // Fences returns the fences of the shard whose own partition is p.
 func Fences(v *store.View, p store.Partition) (list []command.Fence, err error) {
-	err = each(v, p, keyFence, func(_, val []byte) error {
+	err = scanPrefix(v, p, keyFence, func(_, val []byte) error {
 		f, err := parseFence(val)
 		list = append(list, f)
 		return err
@@ -39,8 +39,9 @@ func Fences(v *store.View, p store.Partition) (list []command.Fence, err error) 
 	return list, err
 }
 
-// empty removes what an earlier attempt has copied to a shard, and returns its tables' partitions.
-func (m *Machine) empty(b *store.Batch, s *shard) (emptied []keyspace.Name) {
+// clearShard deletes the data that an earlier split attempt has copied to a new
+// shard, and returns the partitions of its tables.
+func (m *Machine) clearShard(b *store.Batch, s *shard) (emptied []keyspace.Name) {
 	for _, t := range s.tables {
 		if part, ok := m.db.Partition(t.fence.Partition); ok {
 			b.DeleteRange(part, nil, nil)
@@ -52,17 +53,17 @@ func (m *Machine) empty(b *store.Batch, s *shard) (emptied []keyspace.Name) {
 	}
 	clear(s.tables)
 	clear(s.deps)
-	s.journal, s.bookkept = journal{}, false
+	s.journal, s.summaryStored = journal{}, false
 	return emptied
 }
 
-// editKeys stages the keys of a SplitCopy or SplitPrune, and keeps the table's counts of rows.
+// editKeys stages the puts and deletes of a SplitCopy or SplitPrune, and updates the row counts.
 func (m *Machine) editKeys(b *store.Batch, v *store.View, s *shard, step *command.Split) error {
 	if step.Table == 0 {
 		return s.editOwnKeys(b, step)
 	}
 	t := s.tables[step.Table]
-	part, err := m.db.CreatePartition(t.fence.Partition) // that of a dropped table may be missing
+	part, err := m.db.CreatePartition(t.fence.Partition) // a dropped table's partition may be missing
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (m *Machine) editKeys(b *store.Batch, v *store.View, s *shard, step *comman
 		err = cmp.Or(err, e.count(p.Key, p.Value))
 		b.Put(part, p.Key, p.Value)
 	}
-	if t.fence.Dropped { // its counts are not kept
+	if t.fence.Dropped { // the rows of a dropped table are not counted
 		return err
 	}
 	t.delta, s.touched[t] = t.delta+e.rows, struct{}{}
@@ -94,18 +95,18 @@ func (s *shard) editOwnKeys(b *store.Batch, step *command.Split) error {
 		b.Delete(s.part, key)
 	}
 	for _, p := range step.Pairs {
-		if string(p.Key) != keyBooks {
+		if string(p.Key) != keySummary {
 			s.senders.addStored(string(p.Key), p.Value)
 			b.Put(s.part, p.Key, p.Value)
 			continue
 		}
-		books, err := parseBooks(p.Value)
+		summary, err := parseSummary(p.Value)
 		if err != nil {
 			return err
 		}
-		delete(books.deps, s.id)
-		maps.Copy(s.deps, books.deps)
-		s.bookkept = false
+		delete(summary.deps, s.id)
+		maps.Copy(s.deps, summary.deps)
+		s.summaryStored = false
 	}
 	return nil
 }
@@ -118,7 +119,8 @@ type keyEditor struct {
 	rows, cold int
 }
 
-// count is called before a key gets a value, which is nil for a delete.
+// count updates the row counts for a write of value, or a delete if it is nil.
+// Call it before staging the write.
 func (e *keyEditor) count(key, value []byte) error {
 	if lo, _ := row.RowSpace(); !bytes.HasPrefix(key, lo) {
 		return nil

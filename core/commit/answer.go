@@ -13,63 +13,64 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// outcome is what a repeated request is answered with.
-type outcome struct {
-	origin // comes first, which DepthAt relies on
+// savedResult is a statement's result as JSON in its request record. A retry is answered from it.
+type savedResult struct {
+	flowOrigin // must be first: recordedOrigin recognizes it by the JSON's prefix
 
 	Affected int64         `json:"affected"`
 	Shard    ident.ShardID `json:"shard"`
 	Empty    bool          `json:"empty,omitempty"` // nothing was written
-	Returned *returned     `json:"returned,omitempty"`
-	InsertID *int64        `json:"insert_id,omitempty"` // see insertIDOf
+	Returned *savedRows    `json:"returned,omitempty"`
+	InsertID *int64        `json:"insert_id,omitempty"` // the value of LAST_INSERT_ID()
 	Warnings []string      `json:"warnings,omitempty"`
 
 	Files *storedContents `json:"files,omitempty"`
 }
 
-// returned is the result of a RETURNING clause as it is recorded: before the
-// commit, so without what the commit gives.
-type returned struct {
+// savedRows is the stored form of the rows of a RETURNING clause. They are
+// encoded before the commit, so open fills in their seqs and times later.
+// Written, Seq and Updated locate those values, as in result.Returned.
+type savedRows struct {
 	Columns []result.Column `json:"columns"`
-	Rows    [][]cell        `json:"rows,omitempty"`
-	Dropped bool            `json:"dropped,omitempty"` // the rows were too large; see record
-	Writes  int             `json:"writes,omitempty"`  // of the command
+	Rows    [][]savedValue  `json:"rows,omitempty"`
+	Dropped bool            `json:"dropped,omitempty"` // the rows were too large to save
+	Writes  int             `json:"writes,omitempty"`  // number of rows that the command changes
 	Written []int           `json:"written,omitempty"`
 	Seq     []int           `json:"seq,omitempty"`
 	Updated []int           `json:"updated,omitempty"`
 }
 
-// cell is a value with its kind, which may differ from its column's.
-type cell struct {
+// savedValue is one value of savedRows. It has its own kind, which may differ from its column's.
+type savedValue struct {
 	Kind  value.Kind      `json:"k"`
 	Value json.RawMessage `json:"v"`
 }
 
-// recordRows returns what is recorded of a RETURNING clause, nil without one.
-// Rows that take more than room bytes are left out, all of them. writes is the
-// number of writes in the command, 0 when the rows have nothing to be filled.
-func recordRows(planned *result.Result, writes, room int) (*returned, error) {
+// saveRows encodes the rows of a RETURNING clause, or returns nil if there is
+// no such clause. If they exceed room bytes, it drops them all. writes is the
+// number of rows that the command changes, or 0 if no seqs are to be filled in.
+func saveRows(planned *result.Result, writes, room int) (*savedRows, error) {
 	from := planned.Returned
 	if from == nil {
 		return nil, nil
 	}
-	r := &returned{Columns: planned.Columns}
+	r := &savedRows{Columns: planned.Columns}
 	size := 0
 	for _, vals := range from.Rows {
-		row := make([]cell, len(vals))
+		row := make([]savedValue, len(vals))
 		for i, v := range vals {
 			text, err := value.AppendJSON(nil, v)
 			if err != nil {
 				return nil, err
 			}
-			row[i] = cell{v.Kind(), text}
+			row[i] = savedValue{v.Kind(), text}
 			if v.Kind() == value.Enum {
-				row[i].Kind = value.Text // a label is read without its type
+				row[i].Kind = value.Text // decoding an enum would need its type
 			}
 			size += len(text) + len(`{"k":12,"v":},`)
 		}
 		if size > room {
-			return &returned{Columns: planned.Columns, Dropped: true}, nil
+			return &savedRows{Columns: planned.Columns, Dropped: true}, nil
 		}
 		r.Rows = append(r.Rows, row)
 	}
@@ -79,28 +80,28 @@ func recordRows(planned *result.Result, writes, room int) (*returned, error) {
 	return r, nil
 }
 
-// record returns the outcome of one statement in at most command.MaxResult
-// bytes.
-func record(planned *result.Result, shard ident.ShardID, writes int, from origin, insertID *int64,
-	files ...NewFile,
+// encodeResult returns a statement's savedResult as JSON. To stay within
+// command.MaxResult bytes, it drops the rows of RETURNING.
+func encodeResult(planned *result.Result, shard ident.ShardID, writes int, from flowOrigin,
+	insertID *int64, files ...NewFile,
 ) (b []byte, err error) {
-	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0,
+	o := savedResult{flowOrigin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0,
 		InsertID: insertID, Files: contentsOf(files), Warnings: planned.Undo.Warnings}
-	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
+	if o.Returned, err = saveRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}
 	b, err = o.encode()
 	tooLarge := func() bool { return err == nil && len(b) > command.MaxResult && o.Returned != nil }
 	if from.Depth > 0 && o.Returned != nil && (o.Returned.Dropped || tooLarge()) {
 		// The later steps of a flow use only the first row.
-		if o.Returned, err = recordRows(firstRow(planned), writes, command.MaxResult); err != nil {
+		if o.Returned, err = saveRows(firstRow(planned), writes, command.MaxResult); err != nil {
 			return nil, err
 		}
 		o.Returned.Dropped = true
 		b, err = o.encode()
 	}
 	if tooLarge() {
-		o.Returned = &returned{Columns: planned.Columns, Dropped: true}
+		o.Returned = &savedRows{Columns: planned.Columns, Dropped: true}
 		b, err = o.encode()
 	}
 	if err != nil {
@@ -117,10 +118,11 @@ func firstRow(planned *result.Result) *result.Result {
 	return &result.Result{Columns: planned.Columns, Returned: &first}
 }
 
-// encode returns the outcome as JSON. Unlike json.Marshal, it keeps the text of JSON values.
-func (o *outcome) encode() ([]byte, error) {
-	if o.Returned == nil && o.Files == nil && o.origin == (origin{}) && !o.Empty &&
-		o.Warnings == nil { // most writes
+// encode returns the result as JSON. Unlike json.Marshal, it does not escape <,
+// > and &, so the text of JSON values is preserved.
+func (o *savedResult) encode() ([]byte, error) {
+	if o.Returned == nil && o.Files == nil && o.flowOrigin == (flowOrigin{}) && !o.Empty &&
+		o.Warnings == nil { // fast path for most writes
 		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
 		b = strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10)
 		if o.InsertID != nil {
@@ -135,8 +137,8 @@ func (o *outcome) encode() ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// open returns the recorded rows. last is the seq of the command's last write.
-func (r *returned) open(last clock.Seq) (result.Rows, error) {
+// open decodes the saved rows and fills in their seqs. last is the seq of the command's last write.
+func (r *savedRows) open(last clock.Seq) (result.Rows, error) {
 	out := &result.Returned{Written: r.Written, Seq: r.Seq, Updated: r.Updated}
 	for _, row := range r.Rows {
 		vals := make([]value.Value, len(row))
@@ -161,24 +163,24 @@ func (r *returned) open(last clock.Seq) (result.Rows, error) {
 	return out.Open(), nil
 }
 
-// Answer is what a write is answered with.
+// Answer is the result of a write, as it is returned to the client.
 type Answer struct {
 	Affected int64
-	Columns  []result.Column // of a RETURNING clause, as are the rows
+	Columns  []result.Column // Columns and Rows are nil without a RETURNING clause
 	Rows     result.Rows
-	// Dropped says that the rows were too large to be kept for a repeated request.
+	// Dropped is set for a retry whose original RETURNING rows were too large to be saved.
 	Dropped bool
-	// Warnings are about undoing the write. A repeated request gets them too.
+	// Warnings explain why UNDO may not be able to revert the write. A retry gets them too.
 	Warnings []string
 
 	shard ident.ShardID
 	seq   clock.Seq
 	files *storedContents
-	// repeats is the outcome of the earlier copy of a repeated request, or nil.
-	repeats *outcome
+	// repeats is the saved result of the earlier attempt if the request is a retry, or else nil.
+	repeats *savedResult
 }
 
-// Seq returns "shard:seq" of the write, "" where nothing was written.
+// Seq returns the position of the write as "shard:seq", or "" if nothing was written.
 func (a *Answer) Seq() string {
 	if a.seq == 0 {
 		return ""
@@ -186,7 +188,7 @@ func (a *Answer) Seq() string {
 	return a.shard.String() + ":" + a.seq.String()
 }
 
-// answerOf returns the answer of a write that is done.
+// answerOf returns the Answer for a planned statement. seq is 0 if no commit has assigned one.
 func answerOf(planned *result.Result, shard ident.ShardID, seq clock.Seq) Answer {
 	a := Answer{Affected: planned.Affected, Warnings: planned.Undo.Warnings, shard: shard, seq: seq}
 	if planned.Returned != nil {
@@ -195,25 +197,26 @@ func answerOf(planned *result.Result, shard ident.ShardID, seq clock.Seq) Answer
 	return a
 }
 
-// Answer returns what the request was answered with, a single statement.
+// Answer returns the saved result or error of the earlier attempt, which must
+// have been a single statement.
 func (e *Earlier) Answer() (Answer, error) {
 	if err := errorOf(e.result); err != nil {
 		return Answer{}, err
 	}
-	var first outcome
+	var first savedResult
 	if err := json.Unmarshal(e.result, &first); err != nil {
 		return Answer{}, fault.Wrap(fault.Corruption, err, "read the recorded result of a request")
 	}
 	return first.answer(e.seq)
 }
 
-// RecordedAnswer returns the answer in the record of a single statement, which has that seq.
+// RecordedAnswer decodes the saved result of a single statement, whose last write is at seq.
 func RecordedAnswer(result []byte, seq clock.Seq) (Answer, error) {
 	return (&Earlier{seq: seq, result: result}).Answer()
 }
 
-// answer returns the answer that was recorded. seq is that of the command's last write.
-func (o *outcome) answer(seq clock.Seq) (Answer, error) {
+// answer converts the saved result to an Answer. seq is that of the command's last write.
+func (o *savedResult) answer(seq clock.Seq) (Answer, error) {
 	if o.Empty {
 		seq = 0
 	}

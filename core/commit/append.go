@@ -13,12 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// leastShortenedBytes is the size from which a row is worth reading again to find an append.
-const leastShortenedBytes = 1 << 10
+// minShortenedBytes is the smallest row for which it pays to check whether an update is an append.
+const minShortenedBytes = 1 << 10
 
-// shortenToAppend turns the command's write for an update into an append of the new text, if that
-// gives the same row. The append keeps the update's precondition. This serves the statements that
-// must read their row, because of a policy, a further condition or a transaction.
+// shortenToAppend replaces an update in c with an append of just the added text, if that yields
+// the same row. The append keeps the update's precondition. Appends are planned as updates if
+// they must read their row, because of a policy, a further condition or a transaction.
 func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.Write) error {
 	if one.Op != row.Update {
 		return nil
@@ -27,9 +27,9 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 		return nil
 	}
 	t := one.Table
-	// All appends to an embedded text come this way, and a history needs them to count a stream as
-	// one change.
-	if !t.HasEmbed() && t.History == 0 && len(one.Payload) < leastShortenedBytes {
+	// Small rows are shortened too if the table has an embedding, whose appends are all
+	// planned as updates, or a history, which shows consecutive appends as one change.
+	if !t.HasEmbed() && t.History == 0 && len(one.Payload) < minShortenedBytes {
 		return nil
 	}
 	part, ok := v.Partition(t.Partition(t.ShardIn(v.Layout(), one.User)))
@@ -42,11 +42,11 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 		stored.Schema != c.Schema || stored.Codec != c.Codec {
 		return err
 	}
-	before, err := w.values(t, stored)
+	before, err := w.decodeRow(t, stored)
 	if err != nil {
 		return ignoreDropped(err)
 	}
-	after, err := w.values(t, row.Record{Schema: c.Schema, Codec: c.Codec, Payload: c.Payload})
+	after, err := w.decodeRow(t, row.Record{Schema: c.Schema, Codec: c.Codec, Payload: c.Payload})
 	if err != nil {
 		return ignoreDropped(err)
 	}
@@ -62,13 +62,13 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 	return err
 }
 
-// withAppends returns the commands of a transaction after shortenToAppend. It does not change cs,
-// which are needed if a row has become cold. A commit across shards keeps its whole rows.
+// withAppends applies shortenToAppend to a copy of a transaction's commands. cs stays unchanged,
+// because commitWithColdRows needs the full rows. A cross-shard commit is not shortened.
 func (w *Writer) withAppends(v *store.View, tx *Transaction, cs []*command.Command) (
 	[]*command.Command, error,
 ) {
 	isLarge := func(c command.Write) bool {
-		return c.Op == row.Update && (len(c.Payload) >= leastShortenedBytes || c.Origin != nil)
+		return c.Op == row.Update && (len(c.Payload) >= minShortenedBytes || c.Origin != nil)
 	}
 	if len(cs) > 1 || !slices.ContainsFunc(cs[0].Writes, isLarge) {
 		return cs, nil

@@ -14,14 +14,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Where a table has an AUTHOR column, the writers of a group change and delete only the rows
-// that they inserted, its admins all. Every planned write is checked here, before it is part of
-// a command or of a transaction. The author is that of the row as the statement has read it: a
-// command expects the seq of each row that it changes, so it is refused for any other row.
+// In a table with an AUTHOR column, a group's members with the role writer may update and delete
+// only the rows that they inserted, while its admins may change any row. Every planned write is
+// checked here before it joins a command or a transaction. The check uses the row that the
+// statement has read. That is safe because the command is refused if the row's seq has changed.
 
-// authorize refuses a statement that changes rows which others than its user inserted. pending
-// are the writes of the transaction that it belongs to, nil outside of one. It returns what has
-// to hold beside the writes when they are applied.
+// authorize fails if the statement changes a group's row that another user has
+// inserted, unless its user is an admin. pending holds the earlier writes of
+// its transaction, or is nil. It returns extra conditions for the command.
 func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset.Set) (
 	checks []command.Write, err error,
 ) {
@@ -40,7 +40,7 @@ func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset
 		if roleIn = group; role == ident.Admin {
 			continue
 		}
-		seq, vals, err := w.before(ctx, st, pending, one)
+		seq, vals, err := w.currentRow(ctx, st, pending, one)
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +53,7 @@ func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset
 		if err := w.checkRestoredAuthor(st, one, role); err != nil {
 			return nil, err
 		}
-		if one.Op == row.Append { // which would take any row that it meets
+		if one.Op == row.Append { // an append has no expected seq, so pin the checked row
 			checks = append(checks, command.Write{Table: one.Table.ID, Schema: one.Table.Version,
 				Op: command.Check, User: one.User, PK: one.PK, Expect: seq})
 		}
@@ -68,7 +68,7 @@ func (w *Writer) checkRestoredAuthor(st *Statement, one *writeset.Write, role id
 		return nil
 	}
 	t := one.Table
-	vals, err := w.values(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
+	vals, err := w.decodeRow(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
 	if err != nil || vals[t.AuthorColumn()] == value.NewText(string(st.User)) {
 		return err
 	}
@@ -92,9 +92,9 @@ func notAuthor(one *writeset.Write, author value.Value, role ident.MemberRole) e
 		"rows; nothing was changed: exclude the row, or ask an admin of the group", row)
 }
 
-// before returns the row that a write changes, nil for none. Its seq is 0 where the transaction
-// has written it.
-func (w *Writer) before(
+// currentRow returns the seq and values of the row that a write replaces, or nil values
+// if there is no such row. The seq is 0 if the row is an uncommitted write in pending.
+func (w *Writer) currentRow(
 	ctx context.Context, st *Statement, pending *writeset.Set, one *writeset.Write,
 ) (clock.Seq, []value.Value, error) {
 	t := one.Table
@@ -103,7 +103,7 @@ func (w *Writer) before(
 			if p.Op != row.Insert && p.Op != row.Update {
 				return 0, nil, nil
 			}
-			vals, err := w.values(t, row.Record{
+			vals, err := w.decodeRow(t, row.Record{
 				Schema: p.Table.Version, Codec: p.Table.Codec, Payload: p.Payload,
 			})
 			return 0, vals, err
@@ -122,12 +122,12 @@ func (w *Writer) before(
 	if err != nil || !found || rec.Deleted || expired {
 		return 0, nil, err
 	}
-	vals, err := w.values(t, rec)
+	vals, err := w.decodeRow(t, rec)
 	return rec.Seq, vals, err
 }
 
-// values returns a record as a row of t.
-func (w *Writer) values(t *ddl.Table, rec row.Record) ([]value.Value, error) {
+// decodeRow decodes a record of any schema version into the columns of t.
+func (w *Writer) decodeRow(t *ddl.Table, rec row.Record) ([]value.Value, error) {
 	reader, err := w.Catalog.Snapshot().Reader(t, rec.Schema)
 	if err != nil {
 		return nil, err

@@ -21,34 +21,36 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// The steps of a CALL are added to a Transaction, but the CALL is one statement to its client: it
-// has one result, is planned again after a conflict, and leaves nothing if it fails.
+// The steps of a procedure are collected in a Transaction, but to the client a CALL is a single
+// statement: it has one result, is planned again after a conflict, and writes nothing if it fails.
 
-// EndCall makes the statements since a savepoint count as one, whose result is that of the call.
+// EndCall replaces the results of the statements since sp with the single
+// result of the CALL that ran them. repeatable is as in [Writer.Add].
 func (tx *Transaction) EndCall(sp *Savepoint, call *result.Result, repeatable bool) (
 	Answer, error,
 ) {
-	tx.outcome.Affected = tx.outcome.Affected[:sp.answers]
-	return answerOf(call, 0, 0), tx.remember(call, repeatable)
+	tx.results.Affected = tx.results.Affected[:sp.answers]
+	return answerOf(call, 0, 0), tx.saveResult(call, repeatable)
 }
 
-// RequireMember makes the commit of tx depend on the group and on m, unless that is the zero value,
-// being unchanged, even if it writes none of the group's rows.
+// RequireMember makes the commit of tx fail if group g or the membership m has changed,
+// even if tx writes none of the group's rows. With a zero m, only the group is checked.
 func (w *Writer) RequireMember(tx *Transaction, g ident.GroupID, m group.Member) {
 	for _, condition := range group.Unchanged(g, m) {
-		tx.keep(w.shardOf(g.Owner()), condition)
+		tx.addExtraWrite(w.shardOf(g.Owner()), condition)
 	}
 }
 
-// WaitForOwner waits until no earlier statement on this node holds the turn for an owner as a
-// whole. It must be the Turn's first wait. That turn sorts before all rows, so it is never given
-// up for one.
+// WaitForOwner joins a queue for a whole owner, which serializes that owner's
+// procedure calls on this node. It must be the Turn's first wait. This queue sorts
+// before all rows, so the statement keeps its position when it later waits for a row.
 func (t *Turn) WaitForOwner(ctx context.Context, owner ident.UserID) error {
-	return t.add(ctx, rowID{user: owner})
+	return t.acquire(ctx, rowID{user: owner})
 }
 
-// WriteCall is Write for a CALL whose steps were added to tx, which may span shards. st.Planned is
-// the call's result, and has no writes. seqs is "shard:seq" of each shard, with commas between.
+// WriteCall is Write for a CALL whose steps were added to tx, which may span
+// shards. st.Planned is the call's result, and has no writes. seqs lists
+// "shard:seq" for each written shard, separated by commas.
 func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) (
 	_ Outcome, _ Answer, seqs string, _ error,
 ) {
@@ -58,7 +60,7 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 		return outcome, a, a.Seq(), err
 	}
 	st.Turn.endPlanning(st.OwnReads)
-	if st.Turn.lacks(w.turns.queued(writes)) {
+	if st.Turn.wantMissing(w.turns.queuedRows(writes)) {
 		return Contested, Answer{}, "", nil
 	}
 	st.Turn.yieldToReaders(ctx, writes)
@@ -69,15 +71,16 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	if err := w.noteLabels(ctx, st.View, writes, cs...); err != nil {
 		return 0, Answer{}, "", err
 	}
-	// Every shard records the request: a repeat may read any of them first, and flows find the
-	// depth of a change in its own shard.
+	// Every shard records the request, because a retry may find any of them first,
+	// and because flows look up the origin of a change in the change's own shard.
 	request := st.Request.withCause(tx.cause)
 	for i := 0; i < len(cs) && request != nil; i++ {
-		recorded, err := record(st.Planned, cs[i].Shard, len(writes), request.origin(cs[i]), nil)
+		recorded, err := encodeResult(st.Planned, cs[i].Shard, len(writes),
+			request.flowOrigin(cs[i]), nil)
 		if err != nil {
 			return 0, Answer{}, "", err
 		}
-		cs[i].Request = request.with(recorded)
+		cs[i].Request = request.withResult(recorded)
 	}
 	if err := w.addOwnReads(ctx, &tx.reads, st, writes, cs...); err != nil {
 		return 0, Answer{}, "", err
@@ -93,14 +96,14 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	began := time.Now()
 	outs, err := replica.ProposeAll(ctx, w.log(st.View), cs)
 	took := time.Since(began)
-	w.took.Observe(took)
+	w.logTimes.Observe(took)
 	st.Turn.endProposal(took)
 	charged.settle(err, outs...)
 	if err != nil {
 		return 0, Answer{}, "", err
 	}
 	if i := slices.IndexFunc(outs, isRefused); i >= 0 {
-		outcome, a, err := w.judgeCall(st, cs[i], outs[i])
+		outcome, a, err := w.callOutcome(st, cs[i], outs[i])
 		return outcome, a, a.Seq(), err
 	}
 	list := make([]string, written)
@@ -110,28 +113,29 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	return Written, answerOf(st.Planned, 0, 0), strings.Join(list, ","), nil
 }
 
-// judgeCall is judge for a command of a call that was not applied. Steps look up their keys, so a
-// duplicate is always a lost race.
-func (w *Writer) judgeCall(st *Statement, c *command.Command, out apply.Outcome) (
+// callOutcome is statementOutcome for a refused command of a CALL. The steps have
+// checked that their keys are free, so a duplicate key always comes from a concurrent write.
+func (w *Writer) callOutcome(st *Statement, c *command.Command, out apply.Outcome) (
 	Outcome, Answer, error,
 ) {
 	if fault.Is(out.Err, fault.DuplicateKey) && len(st.OwnReads.Reads()) == 0 {
 		w.conflicts.Add(1)
-		st.Turn.wants(contested(out, c.Writes))
+		st.Turn.setWanted(conflictingRow(out, c.Writes))
 		return Contested, Answer{}, nil
 	}
-	return w.judge(st, c, len(c.Writes), out)
+	return w.statementOutcome(st, c, len(c.Writes), out)
 }
 
-// AddSystemWrites makes writes of the system shard commit with tx, if tx writes any row.
+// AddSystemWrites adds writes for the system shard to tx. They are committed
+// only if tx writes a row.
 func (tx *Transaction) AddSystemWrites(writes []writeset.Write) {
 	for _, one := range system.Planned(writes) {
-		tx.keep(ident.SystemShard, one)
+		tx.addExtraWrite(ident.SystemShard, one)
 	}
 }
 
-// callSlots is the number of documents by which the calls of a shard's owners are ordered. Owners
-// share them by a hash, so that they identify nobody and take bounded space.
+// callSlots is the number of system rows per shard that OrderCalls writes to force conflicts.
+// Owners are hashed to slots, so the rows contain no user id and take bounded space.
 const callSlots = 1 << 16
 
 // OrderCalls makes tx conflict with every other call for the same owner that is committed after
@@ -140,7 +144,7 @@ const callSlots = 1 << 16
 func (w *Writer) OrderCalls(ctx context.Context, tx *Transaction, v *store.View, owner ident.UserID,
 ) error {
 	shard := w.shardOf(owner)
-	if err := w.createKept(ctx, v, shard, catalog.KeptCalls); err != nil {
+	if err := w.ensureSystemTable(ctx, v, shard, catalog.KeptCalls); err != nil {
 		return err
 	}
 	calls := catalog.KeptCalls.On(shard)
@@ -151,7 +155,7 @@ func (w *Writer) OrderCalls(ctx context.Context, tx *Transaction, v *store.View,
 	}
 	put, err := calls.Put(slot, struct{}{}, seq)
 	if err == nil {
-		tx.keep(shard, system.Planned([]writeset.Write{put})[0])
+		tx.addExtraWrite(shard, system.Planned([]writeset.Write{put})[0])
 	}
 	return err
 }

@@ -1,8 +1,9 @@
-// Package commit takes planned writes through the log, and handles conflicts, transactions and
-// retried requests. For that it records what requests are answered with that their senders may
-// repeat.
+// Package commit turns planned writes into commands, proposes them to the log, and interprets
+// the outcome. It buffers the writes of transactions, queues statements that contend for a
+// row, and stores each request's result with its writes, so that a retry is not applied twice.
 //
-// It plans nothing: core/exec has a statement planned again where that is called for.
+// It neither plans nor retries statements: it returns an [Outcome], and core/exec plans
+// again. It starts no goroutines. core/route/write.go describes the whole path of a write.
 package commit
 
 import (
@@ -34,19 +35,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Parts are what a Writer works with.
+// Parts are the dependencies of a Writer.
 type Parts struct {
 	*system.Tables
-	Machine *apply.Machine // for the shards' own partitions only
+	Machine *apply.Machine // locates each shard's state, such as its request records
 	Catalog *catalog.Catalog
 	Cold    table.Cold // reads the cold rows of tables; nil where there are none
-	// MemberRole returns what a user may do in a group, "" for who is no member.
+	// MemberRole returns a user's role in a group, or "" if the user is not a member.
 	MemberRole func(v *store.View, g ident.GroupID, user ident.UserID) (ident.MemberRole, error)
-	// Limits are those of users and groups; nil for none. Quotas.Rows takes precedence.
+	// Limits supplies the row quotas if Quotas.Rows is nil. It may be nil.
 	Limits *limit.Keeper
 	// Quotas are charged for the writes.
 	Quotas quota.Ledgers
-	// Settler is told of rows whose appended text is not indexed yet. It may be nil.
+	// Settler indexes appended text in the background, and is notified of appends. It may be nil.
 	Settler *fulltext.Settler
 	// Deprecated: ChecksAppends is ignored, since every node runs release 0.4 or later.
 	ChecksAppends func() bool
@@ -54,19 +55,20 @@ type Parts struct {
 	Remote *remoteshard.Shards
 	// InCluster is set if other nodes may propose commands too.
 	InCluster bool
-	// NeedsWriter reports whether to record who changes an owner's rows of a table. It may be nil.
+	// NeedsWriter reports whether a change to an owner's rows of a table must
+	// record Statement.Writer. It may be nil.
 	NeedsWriter func(*ddl.Table, ident.UserID) bool
-	// NeedsPayer is NeedsWriter for Statement.Payer.
+	// NeedsPayer reports whether such a change must record Statement.Payer. It may be nil.
 	NeedsPayer func(*ddl.Table, ident.UserID) bool
 }
 
-// Writer takes writes through the log. It is safe for concurrent use.
+// Writer commits planned writes by proposing them to the log. It is safe for concurrent use.
 type Writer struct {
 	Parts
-	turns     turns
-	changing  sync.Map // of request ids: a channel that is closed when the change has ended
-	conflicts atomic.Int64
-	took      histogram.Durations // of writes in the log
+	turns          rowQueues
+	runningChanges sync.Map // request id -> channel that is closed on release; see Claim
+	conflicts      atomic.Int64
+	logTimes       histogram.Durations // how long each proposal waited for the log
 }
 
 // New returns a Writer.
@@ -77,75 +79,81 @@ func New(p Parts) *Writer {
 	return &Writer{Parts: p}
 }
 
-// log returns the log for the commands that were planned on a view.
+// log returns the log to which to propose the commands that were planned on v.
 func (w *Writer) log(v *store.View) replica.Log { return w.Remote.Log(v, w.Log) }
 
-// cold returns the reader of a view's cold rows.
+// cold returns the reader for the cold rows of a view, whose shards may be on other nodes.
 func (w *Writer) cold(v *store.View) table.Cold { return remoteshard.Cold(v, w.Cold) }
 
-// Conflicts tells how often others were faster.
+// Conflicts returns how many commits have failed because of a concurrent write or schema change.
 func (w *Writer) Conflicts() int64 { return w.conflicts.Load() }
 
-// Took tells how long the log took for the writes of statements.
-func (w *Writer) Took() histogram.Counts { return w.took.Counts() }
+// Took returns a histogram of the time from proposing a write to receiving its outcome.
+func (w *Writer) Took() histogram.Counts { return w.logTimes.Counts() }
 
-// Statement is one statement's planned writes.
+// Statement is one statement's planned writes, with everything else that their commit needs.
 type Statement struct {
-	View    *store.View // that they were planned on
+	View    *store.View // the snapshot on which the writes were planned
 	Planned *result.Result
-	Request *Request     // nil when its sender does not repeat it
-	Owner   ident.UserID // on whose shard the request is recorded when nothing is written
-	// User is who is acted for, "" for nobody: the server itself, a dba or a service, who may
-	// change all rows of a group.
+	Request *Request     // nil if the client sent no request id
+	Owner   ident.UserID // its shard records the request if there are no writes
+	// User is the acting user, whose role in a group limits the writes to its rows. It is
+	// "" for the server itself, a dba or a service, which may change all of a group's rows.
 	User ident.UserID
-	// Writer is the user whose request it is, "" for none; see [WriterAt].
+	// Writer is the user who sent the request, or "" if no user did; see [WriterAt].
 	Writer ident.UserID
-	// Payer has caused the request, and is "" if that need not be recorded; see [PayerAt].
+	// Payer is the user who pays for model calls that the writes trigger, or ""; see [PayerAt].
 	Payer ident.UserID
-	Turn  *Turn
-	// Origin is what labels and the history of tables record about the writes. It may be nil.
+	// Turn holds the statement's queue positions across attempts. Add does not need it.
+	Turn *Turn
+	// Origin is the author and label that a table's history stores with the writes. It may be nil.
 	Origin *row.Origin
-	// Reads must be unchanged when the writes are applied. It may be nil.
+	// Reads are the key ranges that policies and procedures have read. The writes
+	// are refused if any has changed by the time they are applied. It may be nil.
 	Reads *readset.Set
-	// OwnReads are like Reads, unless the statement is slow; see Turn.BeginAttempt. It may be nil.
+	// OwnReads are the key ranges that the statement itself has read. They are validated
+	// like Reads, unless the statement is slow; see slow_reads.go. It may be nil.
 	OwnReads *readset.Own
-	// Files are stored with the rows, where these refer to them.
+	// Files are uploads that are committed together with the rows that refer to them.
 	Files []NewFile
-	// Stores says that core/files stores a file, and Beside is what it writes with the rows.
+	// Stores lets the statement set the columns of a files table that only the server may write.
 	Stores bool
-	// RecordsInsertID keeps the result of LAST_INSERT_ID() for a repeated request.
+	// RecordsInsertID saves the value of LAST_INSERT_ID() with the result, for a retry.
 	RecordsInsertID bool
-	Beside          []command.Write
-	// Before is called with the writes when they are about to be proposed. undo takes back
-	// what it did when they are not written. nil for nothing.
+	// Beside are extra writes for the same commit, such as a file's metadata or a flow's checkpoint.
+	Beside []command.Write
+	// Before, if not nil, is called just before the writes are proposed. undo is called
+	// if the proposal fails or is refused, or if the request turns out to be a retry.
 	Before func(ctx context.Context, writes []writeset.Write) (undo func(), err error)
 }
 
-// Outcome is what became of a Statement.
+// Outcome is the result of one attempt to commit a Statement. It is valid only without an error.
 type Outcome uint8
 
-// The outcomes. After all but the first two the statement is to be planned again.
+// The outcomes. After Contested, Outdated and Misjudged nothing was written,
+// and the caller must plan the statement again.
 const (
 	Written   Outcome = iota
-	Repeated          // an earlier copy of the request was written
-	Contested         // others write the same rows; see Turn.Wait
-	Outdated          // a table has changed since it was planned
-	Misjudged         // the plan assumed what is not so
+	Repeated          // an earlier attempt with this request id was committed
+	Contested         // other statements write the same rows; call Turn.Wait first
+	Outdated          // a table's schema has changed since the plan was made
+	Misjudged         // the plan skipped the lookup of a row, and must now make it
 )
 
-// Write proposes the writes of a statement, all on one shard. The Answer is that of Written and
-// Repeated.
+// Write proposes the writes of a statement, which must all be on one shard, and
+// waits for the outcome. The Answer is valid only for Written and Repeated. If
+// the log returns an error, such as a timeout, the writes may still be applied.
 func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, error) {
 	var writes []writeset.Write
 	if st.Planned.Writes != nil {
-		st.attribute()
+		st.setOrigins()
 		writes = st.Planned.Writes.Writes()
 	}
 	if len(writes) == 0 && st.Request == nil {
 		return Written, answerOf(st.Planned, 0, 0), nil
 	}
 	st.Turn.endPlanning(st.OwnReads)
-	if st.Turn.lacks(w.turns.queued(writes)) {
+	if st.Turn.wantMissing(w.turns.queuedRows(writes)) {
 		return Contested, Answer{}, nil
 	}
 	st.Turn.yieldToReaders(ctx, writes)
@@ -157,15 +165,15 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	err = w.membership(st, func(_ ident.ShardID, c command.Write) { checks = append(checks, c) })
+	err = w.checkMembership(st, func(_ ident.ShardID, c command.Write) { checks = append(checks, c) })
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	notes, err := w.files(ctx, st, nil)
+	notes, err := w.fileWrites(ctx, st, nil)
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	files, stored, err := w.store(st)
+	files, stored, err := w.newFileWrites(st)
 	if err != nil {
 		return 0, Answer{}, err
 	}
@@ -179,12 +187,12 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		if err != nil {
 			return 0, Answer{}, err
 		}
-		recorded, err := record(st.Planned, c.Shard, min(len(writes), 1)*changes(c.Writes),
-			request.origin(c), id, st.Files...)
+		recorded, err := encodeResult(st.Planned, c.Shard, min(len(writes), 1)*countChanges(c.Writes),
+			request.flowOrigin(c), id, st.Files...)
 		if err != nil {
 			return 0, Answer{}, err
 		}
-		c.Request = request.with(recorded)
+		c.Request = request.withResult(recorded)
 	}
 	var reads readset.Set
 	if len(writes) > 0 {
@@ -212,7 +220,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	began := time.Now()
 	c, out, err := w.propose(ctx, w.log(st.View), c, &reads)
 	took := time.Since(began)
-	w.took.Observe(took)
+	w.logTimes.Observe(took)
 	st.Turn.endProposal(took)
 	charged.settle(err, out)
 	if err != nil || out.Err != nil || out.Repeat || out.Stale {
@@ -221,11 +229,11 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	return w.judge(st, c, len(writes), out)
+	return w.statementOutcome(st, c, len(writes), out)
 }
 
-// propose proposes a command with the conditions for dated reads. It returns the command that was
-// refused, which may be one that only validates, or else c.
+// propose proposes c together with the conditions that validate reads. Reads on other shards
+// need additional commands, so it returns the command that was refused, or c if none was.
 func (w *Writer) propose(
 	ctx context.Context, log replica.Log, c *command.Command, reads *readset.Set,
 ) (*command.Command, apply.Outcome, error) {
@@ -242,16 +250,18 @@ func (w *Writer) propose(
 	return cs[i], outs[i], nil
 }
 
-// judge says what the outcome of a command means for its statement, which has so many writes.
-func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.Outcome) (
-	Outcome, Answer, error,
-) {
+// statementOutcome translates the outcome of a command into that of its
+// statement. The first entries of c.Writes are the statement's rows, writes is
+// their number, and the rest are conditions and notes.
+func (w *Writer) statementOutcome(
+	st *Statement, c *command.Command, writes int, out apply.Outcome,
+) (Outcome, Answer, error) {
 	planned := st.Planned
 	switch {
 	case out.Repeat:
 		a, err := earlier(c.Shard, out).Answer()
 		return Repeated, a, err
-	case out.Locked, store.IsMoved(out.Err): // Locked for as long as it was to wait
+	case out.Locked, store.IsMoved(out.Err): // ProposeAll has already retried a locked command
 		return 0, Answer{}, out.Err
 	case out.Stale:
 		w.conflicts.Add(1)
@@ -261,11 +271,11 @@ func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.
 	case fault.Is(out.Err, fault.TransactionConflict) && failedRead(c, out) != nil:
 		w.conflicts.Add(1)
 		read := failedRead(c, out)
-		st.Turn.attempts.metRival = read.Op == command.Unread
+		st.Turn.attempts.hasRival = read.Op == command.Unread
 		st.Turn.lostRead(read.Table, read.User)
 		return Contested, Answer{}, nil
 	case fault.Is(out.Err, fault.DuplicateKey) && len(st.OwnReads.Reads()) > 0:
-		// The plan has looked the key up, and may compute another one from newer rows.
+		// The key may be computed from rows that were read, such as MAX(id) + 1, so plan again.
 		w.conflicts.Add(1)
 		read := st.OwnReads.Reads()[0]
 		st.Turn.lostRead(read.Table, read.Owner)
@@ -274,23 +284,23 @@ func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.
 		out.Err != nil && out.Refused >= writes && writes > 0,
 		planned.Resolves && fault.Is(out.Err, fault.DuplicateKey):
 		w.conflicts.Add(1)
-		st.Turn.wants(contested(out, c.Writes))
+		st.Turn.setWanted(conflictingRow(out, c.Writes))
 		return Contested, Answer{}, nil
 	case fault.Is(out.Err, fault.DuplicateKey) && planned.Assumed:
 		return Misjudged, Answer{}, nil
 	case out.Err != nil:
-		return 0, Answer{}, w.refusal(out)
+		return 0, Answer{}, w.refusalError(out)
 	case writes == 0:
 		return Written, answerOf(planned, 0, 0), nil
 	}
 	if planned.Returned != nil {
-		planned.Returned.Fill(out.Seq - clock.Seq(changes(c.Writes)-1))
+		planned.Returned.Fill(out.Seq - clock.Seq(countChanges(c.Writes)-1))
 	}
 	return Written, answerOf(planned, c.Shard, out.Seq), nil
 }
 
-// changes counts the writes that change their rows, each of which has a seq.
-func changes(writes []command.Write) (n int) {
+// countChanges returns the number of writes that change a row. Each of them consumes one seq.
+func countChanges(writes []command.Write) (n int) {
 	for i := range writes {
 		if command.ChangesRow(writes[i].Op) {
 			n++
@@ -299,7 +309,7 @@ func changes(writes []command.Write) (n int) {
 	return n
 }
 
-// command turns planned writes into a command for the one shard they are on.
+// command builds the command for planned writes. It fails if they span several shards.
 func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Command, error) {
 	c := &command.Command{Clock: w.Clock.Now(), Writes: system.Planned(writes)}
 	layout, owners := w.DB.Layout(), make(ownerSeqs)
@@ -330,8 +340,8 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 	return c, nil
 }
 
-// contested returns the row at which another statement was faster.
-func contested(out apply.Outcome, writes []command.Write) rowID {
+// conflictingRow returns the row on which a refused command conflicted with another write.
+func conflictingRow(out apply.Outcome, writes []command.Write) rowID {
 	w := &writes[out.Refused]
 	if v := out.Violated; v != nil {
 		return rowID{v.Table, w.User, string(v.Owner)}

@@ -15,33 +15,34 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// The rows of a table of files are written by core/files, beside what it keeps of the contents.
-// Others may delete rows, change their metadata, and restore them with an undo. Whoever takes a
-// content away from a row leaves a note in the same command, so that the content is swept once no
-// row has it.
+// A files table has one row per uploaded file, which core/files writes together with a
+// record of the content. SQL statements may only delete rows, change their metadata, and
+// restore them with UNDO. A write that detaches a content from its row stores a Loose
+// note in the same command, so that the sweep can delete the content once no row uses it.
 
-// Loose is a note about what a row of a table of files does not have any more.
+// Loose is a note for the sweep: a row of a files table has stopped using a content or an upload.
 type Loose struct {
-	Sum    string `json:"sha256,omitempty"` // of a content
-	Upload string `json:"of,omitempty"`     // id of an upload that had not ended
+	Sum    string `json:"sha256,omitempty"` // checksum of the content
+	Upload string `json:"of,omitempty"`     // id of an unfinished upload
 }
 
-// LoosePrefix begins the names of notes in catalog.KeptUploads.
+// LoosePrefix begins the names of Loose notes in catalog.KeptUploads.
 const LoosePrefix = "loose "
 
-// files refuses a statement that changes what only core/files writes of a file, and returns the
-// notes that go with it. pending is as in authorize.
-func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set) (
+// fileWrites validates a statement's references to files and its changes to
+// files tables, and returns the notes to commit with it. pending holds the
+// earlier writes of its transaction, or is nil.
+func (w *Writer) fileWrites(ctx context.Context, st *Statement, pending *writeset.Set) (
 	notes []command.Write, err error,
 ) {
-	if notes, err = w.refer(ctx, st, pending); err != nil {
+	if notes, err = w.referenceWrites(ctx, st, pending); err != nil {
 		return nil, err
 	}
 	for one := range st.Planned.Writes.All() {
 		if one.Table.Name != ddl.FilesTable || !one.Table.ListsFiles() {
 			continue
 		}
-		_, old, err := w.before(ctx, st, pending, one)
+		_, old, err := w.currentRow(ctx, st, pending, one)
 		if err != nil {
 			return nil, err
 		}
@@ -58,13 +59,13 @@ func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set
 			continue
 		}
 		if one.Op == row.Delete {
-			held, err := w.unreferred(ctx, st, pending, one, old[one.Table.Column(ddl.FileID)])
+			held, err := w.checkUnreferenced(ctx, st, pending, one, old[one.Table.Column(ddl.FileID)])
 			if err != nil {
 				return nil, err
 			}
 			notes = append(notes, held...)
 		}
-		note, err := w.loosened(one, old)
+		note, err := w.releasedContent(one, old)
 		if note == (Loose{}) || err != nil {
 			if err != nil {
 				return nil, err
@@ -78,21 +79,22 @@ func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set
 		if err != nil {
 			return nil, err
 		}
-		kept, err := w.keepInHistory(one, old)
+		historyNotes, err := w.keepInHistory(one, old)
 		if err != nil {
 			return nil, err
 		}
-		notes = append(append(notes, system.Planned([]writeset.Write{put})...), kept...)
+		notes = append(append(notes, system.Planned([]writeset.Write{put})...), historyNotes...)
 	}
 	return notes, nil
 }
 
-// loosened returns what a write takes away from its row.
-func (w *Writer) loosened(one *writeset.Write, old []value.Value) (Loose, error) {
+// releasedContent returns the content or upload that a write detaches from the
+// file row old, or the zero value if the row keeps it.
+func (w *Writer) releasedContent(one *writeset.Write, old []value.Value) (Loose, error) {
 	t := one.Table
 	sum := old[t.Column(ddl.FileSum)]
 	if one.Op != row.Delete {
-		vals, err := w.written(one)
+		vals, err := w.newRow(one)
 		if err != nil || vals[t.Column(ddl.FileSum)] == sum || sum.IsNull() {
 			return Loose{}, err
 		}
@@ -103,14 +105,15 @@ func (w *Writer) loosened(one *writeset.Write, old []value.Value) (Loose, error)
 	return Loose{Sum: sum.Str()}, nil
 }
 
-// written returns the row that a write leaves.
-func (w *Writer) written(one *writeset.Write) ([]value.Value, error) {
-	return w.values(one.Table, row.Record{
+// newRow decodes the row that an insert or update writes.
+func (w *Writer) newRow(one *writeset.Write) ([]value.Value, error) {
+	return w.decodeRow(one.Table, row.Record{
 		Schema: one.Table.Version, Codec: one.Table.Codec, Payload: one.Payload,
 	})
 }
 
-// mayChangeFile refuses a write that is not for everybody to make.
+// mayChangeFile fails if a write to a files table inserts a row, or changes a
+// column that only the server may set. old is the current row, or nil.
 func (w *Writer) mayChangeFile(one *writeset.Write, old []value.Value) error {
 	switch {
 	case one.Op == row.Delete:
@@ -121,7 +124,7 @@ func (w *Writer) mayChangeFile(one *writeset.Write, old []value.Value) error {
 			"rows", one.Table.Namespace,
 			one.Table.FullName())
 	}
-	vals, err := w.written(one)
+	vals, err := w.newRow(one)
 	if err != nil {
 		return err
 	}
@@ -135,11 +138,11 @@ func (w *Writer) mayChangeFile(one *writeset.Write, old []value.Value) error {
 	return nil
 }
 
-// addFiles has a transaction keep the notes that go with a statement.
+// addFiles adds a statement's fileWrites and Beside writes to a transaction.
 func (w *Writer) addFiles(ctx context.Context, tx *Transaction, st *Statement) error {
-	notes, err := w.files(ctx, st, &tx.set)
+	notes, err := w.fileWrites(ctx, st, &tx.set)
 	for _, n := range append(notes, st.Beside...) {
-		tx.keep(w.shardOf(n.User), n)
+		tx.addExtraWrite(w.shardOf(n.User), n)
 	}
 	return err
 }
@@ -148,15 +151,16 @@ func (w *Writer) shardOf(owner ident.UserID) ident.ShardID {
 	return w.DB.Layout().Of(owner)
 }
 
-// keep has a command of the transaction have a further write.
-func (tx *Transaction) keep(shard ident.ShardID, one command.Write) {
-	if tx.conditions == nil {
-		tx.conditions = make(map[ident.ShardID]map[lockKey]command.Write)
+// addExtraWrite adds a condition or a note to the transaction's command for a
+// shard. It replaces an earlier one with the same key.
+func (tx *Transaction) addExtraWrite(shard ident.ShardID, one command.Write) {
+	if tx.extraWrites == nil {
+		tx.extraWrites = make(map[ident.ShardID]map[lockKey]command.Write)
 	}
-	if tx.conditions[shard] == nil {
-		tx.conditions[shard] = make(map[lockKey]command.Write)
+	if tx.extraWrites[shard] == nil {
+		tx.extraWrites[shard] = make(map[lockKey]command.Write)
 	}
 	k := lockKey{one.Table, one.User, string(one.PK)}
-	tx.saveCondition(shard, k, &one)
-	tx.conditions[shard][k] = one
+	tx.saveExtraWrite(shard, k, &one)
+	tx.extraWrites[shard][k] = one
 }

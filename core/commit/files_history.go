@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// keepInHistory returns the note that keeps the content of old, which a write takes from its row.
-// Package filehistory has the invariants.
+// keepInHistory returns a note that protects the content of the file row old from the
+// sweep while the table's history can still restore it. Package labels has the invariants.
 func (w *Writer) keepInHistory(one *writeset.Write, old []value.Value) ([]command.Write, error) {
 	t := one.Table
 	sum := old[t.Column(ddl.FileSum)]
@@ -29,7 +29,7 @@ func (w *Writer) keepInHistory(one *writeset.Write, old []value.Value) ([]comman
 	return system.Planned([]writeset.Write{put}), err
 }
 
-// restoresFile reports whether a write to a table of files gives a row an earlier version.
+// restoresFile reports whether a write to a files table is an UNDO that restores an earlier row.
 func (st *Statement) restoresFile(one *writeset.Write) bool {
 	return st.Origin != nil && st.Origin.Kind == row.ByUndo && one.Op != row.Delete
 }
@@ -39,7 +39,7 @@ func (st *Statement) restoresFile(one *writeset.Write) bool {
 func (w *Writer) reclaimContent(st *Statement, one *writeset.Write, old []value.Value) (
 	[]command.Write, error,
 ) {
-	vals, err := w.written(one)
+	vals, err := w.newRow(one)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// labelNote is a note that a write calls for. Package labels has the invariants.
+// labelNote records that an author has used a label, so that UNDO can find all of its changes.
+// It is stored with the rows of the owner storedWith. Package labels has the invariants.
 type labelNote struct {
 	labels.Note
 	storedWith, author ident.UserID
@@ -29,7 +30,7 @@ func notesFor(one *writeset.Write) []labelNote {
 	switch {
 	case o.Kind == row.ByDefiner:
 		n.Note, n.storedWith = labels.Note{Use: labels.ByDefiner}, o.Author
-	case t.Kind == ddl.StreamTable && !t.PerUser(): // no owner leads to its shard
+	case t.Kind == ddl.StreamTable && !t.PerUser(): // a shared stream has no owner to store it with
 		n.Use, n.storedWith = labels.WithoutHistory, o.Author
 	case t.History == 0:
 		n.Use = labels.WithoutHistory
@@ -41,8 +42,8 @@ func notesFor(one *writeset.Write) []labelNote {
 	return []labelNote{n}
 }
 
-// noteLabels adds the notes for labelled writes to their commands, and commits those that belong to
-// other shards at once.
+// noteLabels adds the labelNotes for labelled writes to the commands cs. A note
+// for a shard that has no command in cs is committed immediately.
 func (w *Writer) noteLabels(
 	ctx context.Context, v *store.View, writes []writeset.Write, cs ...*command.Command,
 ) error {
@@ -70,7 +71,8 @@ func (w *Writer) noteLabels(
 	return nil
 }
 
-// ensureNote stores a note, and one that points to it, unless a fresh note covers it.
+// ensureNote stores n, unless a recent equivalent exists. If n is stored with another
+// owner than its author, the author first gets a note that points to that owner.
 func (w *Writer) ensureNote(
 	ctx context.Context, v *store.View, cs []*command.Command, n labelNote,
 ) error {
@@ -87,14 +89,14 @@ func (w *Writer) ensureNote(
 	return w.storeNote(ctx, v, cs, &n)
 }
 
-// NoteIrreversible records that a label has a change which no history lists, and can't be undone.
+// NoteIrreversible records that a change under o's label is in no history, so UNDO can't revert it.
 func (w *Writer) NoteIrreversible(ctx context.Context, o *row.Origin, n labels.Note) error {
 	_, err := w.MarkLabel(ctx, o, n)
 	return err
 }
 
-// MarkLabel commits a note about a statement that is about to run. The caller calls withdraw if the
-// statement has certainly changed nothing.
+// MarkLabel commits the note n for o's label, if it has one, before a statement runs. The
+// caller calls withdraw to delete the note if the statement has certainly changed nothing.
 func (w *Writer) MarkLabel(ctx context.Context, o *row.Origin, n labels.Note) (
 	withdraw func() error, err error,
 ) {
@@ -120,8 +122,8 @@ func (w *Writer) shardOfNotes(owner ident.UserID) ident.ShardID {
 
 var errFirstNote = errors.New("commit: one note is enough")
 
-// hasFreshNote reports whether v has a note that covers n. A view that is behind, or lacks the
-// shard, only leads to a second note.
+// hasFreshNote reports whether v has a note like n that is newer than labels.RefreshAfter.
+// A view that is stale, or lacks the shard, only causes a harmless second note.
 func (w *Writer) hasFreshNote(v *store.View, n *labelNote) (fresh bool, err error) {
 	series := n.Series(labels.Prefix(n.author, n.label))
 	notes := catalog.KeptLabels.On(w.shardOfNotes(n.storedWith)).Of(n.storedWith)
@@ -136,7 +138,7 @@ func (w *Writer) hasFreshNote(v *store.View, n *labelNote) (fresh bool, err erro
 	return fresh, err
 }
 
-// storeNote adds a note to the command for its shard, or commits it if cs has none.
+// storeNote adds a note to the command for its shard, or commits it directly if cs has none.
 func (w *Writer) storeNote(
 	ctx context.Context, v *store.View, cs []*command.Command, n *labelNote,
 ) error {
@@ -148,12 +150,12 @@ func (w *Writer) storeNote(
 	shard := w.shardOfNotes(n.storedWith)
 	if c := commandFor(cs, shard); c != nil {
 		c.Writes = append(c.Writes, system.Planned([]writeset.Write{put})...)
-		return w.createKept(ctx, v, shard, catalog.KeptLabels)
+		return w.ensureSystemTable(ctx, v, shard, catalog.KeptLabels)
 	}
 	return w.tablesOn(shard).Write(ctx, put)
 }
 
-// tablesOn returns the stored system tables of a shard, which this node need not have.
+// tablesOn returns the system tables of a shard, through another node if this one has no replica.
 func (w *Writer) tablesOn(shard ident.ShardID) *system.Tables {
 	tables := w.On(shard)
 	if !w.Log.Holds(shard) && w.Remote.Enabled() {

@@ -6,11 +6,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// LastInsert is the first row of a session's last INSERT, of which LAST_INSERT_ID() tells. Its
-// Table is nil for none.
+// LastInsert is the row from which LAST_INSERT_ID() takes its value: the first one
+// with a generated id in a session's latest INSERT. Its Table is nil if there is none.
 type LastInsert struct{ writeset.Write }
 
-// Keep notes what an INSERT has written.
+// Keep stores the first row of an INSERT that has a generated AUTO_INCREMENT value, if any does.
 func (l *LastInsert) Keep(planned *result.Result) {
 	if planned.Writes == nil {
 		return
@@ -18,7 +18,7 @@ func (l *LastInsert) Keep(planned *result.Result) {
 	writes := planned.Writes.Writes()
 	for i := range writes {
 		w := &writes[i]
-		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated) // by the client
+		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated) // the client gave the id
 		if w.Op == row.Insert && w.Table.AutoIncrement() >= 0 && !chosen {
 			l.Write = writeset.Write{Table: w.Table, Payload: w.Payload}
 			return
@@ -26,8 +26,8 @@ func (l *LastInsert) Keep(planned *result.Result) {
 	}
 }
 
-// insertIDOf returns what is recorded of a statement for LAST_INSERT_ID(): the value that it
-// generated, 0 for none, or nil if no later statement can ask.
+// insertIDOf returns the value of LAST_INSERT_ID() to save with a statement's result: the
+// id that it generated, 0 if it generated none, or nil unless st.RecordsInsertID is set.
 func insertIDOf(st *Statement) (*int64, error) {
 	if !st.RecordsInsertID {
 		return nil, nil
@@ -39,8 +39,8 @@ func insertIDOf(st *Statement) (*int64, error) {
 	return &id, err
 }
 
-// RepeatedInsertID returns the value that an earlier copy of the request generated. It is 0 if that
-// generated none or the request is no repetition, and -1 if the value was not recorded.
+// RepeatedInsertID returns the id that the earlier attempt of a retried request generated. It
+// is 0 if that generated none or the request is not a retry, and -1 if the id was not saved.
 func (a *Answer) RepeatedInsertID() int64 {
 	switch {
 	case a.repeats == nil:
@@ -51,18 +51,19 @@ func (a *Answer) RepeatedInsertID() int64 {
 	return *a.repeats.InsertID
 }
 
-// rememberInsertID records the value of the transaction's latest write, while there is room.
-func (tx *Transaction) rememberInsertID(st *Statement) error {
+// saveInsertID saves the id that the transaction's latest statement generated,
+// unless the saved results would exceed maxReturned.
+func (tx *Transaction) saveInsertID(st *Statement) error {
 	const entryBytes = len(`"1000":9223372036854775807,`)
-	o := &tx.outcome
-	delete(o.InsertIDs, len(o.Affected)-1) // of a write that was undone
+	o := &tx.results
+	delete(o.InsertIDs, len(o.Affected)-1) // left by a statement that was rolled back
 	id, err := insertIDOf(st)
-	if id == nil || err != nil || tx.kept+entryBytes > maxReturned {
+	if id == nil || err != nil || tx.savedBytes+entryBytes > maxReturned {
 		return err
 	}
 	if o.InsertIDs == nil {
 		o.InsertIDs = make(map[int]*int64)
 	}
-	o.InsertIDs[len(o.Affected)-1], tx.kept = id, tx.kept+entryBytes
+	o.InsertIDs[len(o.Affected)-1], tx.savedBytes = id, tx.savedBytes+entryBytes
 	return nil
 }

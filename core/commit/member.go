@@ -8,12 +8,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/group"
 )
 
-// Rows of a group are written by who was a member in the state that the statement was planned on.
-// Each command has that as a condition, so none is applied behind a removal that its plan did not
-// see, or behind the end of the group.
+// A plan checks a user's membership in its snapshot. The command repeats the check as a condition,
+// so that no write to a group's rows is applied after the member's removal or the group's deletion.
 
-// membership calls keep with the conditions for each group that a statement writes to.
-func (w *Writer) membership(st *Statement, keep func(ident.ShardID, command.Write)) (err error) {
+// checkMembership checks that the statement may write to each group whose rows it
+// changes, and passes add the conditions that the group and the membership are unchanged.
+func (w *Writer) checkMembership(st *Statement, add func(ident.ShardID, command.Write)) error {
 	var seen []ident.GroupID
 	for one := range st.Planned.Writes.All() {
 		g, ok := one.User.Group()
@@ -22,6 +22,7 @@ func (w *Writer) membership(st *Statement, keep func(ident.ShardID, command.Writ
 		}
 		seen = append(seen, g)
 		var m group.Member
+		var err error
 		if st.User != "" {
 			if m, err = (group.Reader{DB: w.DB}).Member(st.View, g, st.User); err != nil {
 				return err
@@ -31,7 +32,7 @@ func (w *Writer) membership(st *Statement, keep func(ident.ShardID, command.Writ
 			return err
 		}
 		for _, condition := range group.Unchanged(g, m) {
-			keep(w.shardOf(one.User), condition)
+			add(w.shardOf(one.User), condition)
 		}
 	}
 	return nil

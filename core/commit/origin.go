@@ -6,8 +6,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// attribute gives the statement's origin to each of its writes.
-func (st *Statement) attribute() {
+// setOrigins copies the statement's Origin to each of its writes.
+func (st *Statement) setOrigins() {
 	if st.Origin == nil {
 		return
 	}
@@ -21,7 +21,8 @@ func (st *Statement) attribute() {
 
 var anonymous = &row.Origin{Kind: row.ByDefiner}
 
-// storedOrigin returns what the history keeps of the origin of a write, or nil.
+// storedOrigin returns the author and label to store with a write, or nil if
+// the table has no history.
 func storedOrigin(one *writeset.Write) *row.Origin {
 	switch {
 	case one.Table.History == 0:
@@ -32,8 +33,8 @@ func storedOrigin(one *writeset.Write) *row.Origin {
 	return one.Origin
 }
 
-// checkSameLabel refuses to change a pending row under another label. The two writes would become
-// one change, and an undo of either label would take back both or neither.
+// checkSameLabel fails if a transaction writes a row again under another label. The two writes
+// would merge into one change, so an UNDO of either label would revert both or neither.
 func (tx *Transaction) checkSameLabel(st *Statement) error {
 	for one := range st.Planned.Writes.All() {
 		first := tx.set.Lookup(one.Table.ID, one.User, one.PK)

@@ -17,30 +17,32 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// charges are the effects of one proposal on quotas. A nil *charges has none.
+// charges are the quota reservations of one proposal. A nil *charges has none.
 type charges struct {
 	rows []quota.Reservation
-	// The payers in freed gain or lose a file. Only a count shows whether another has its content.
+	// freed lists the users who gain or lose a file. Their usage in files must be
+	// counted again, because files with the same content are charged once.
 	files *quota.Ledger
 	freed []ident.UserID
 }
 
-// ownerChange is what writes change of one owner's usage.
+// ownerChange is the effect of a commit's writes on one owner's quota usage.
 type ownerChange struct {
 	owner      ident.UserID
 	amount     quota.Amount
 	freesFiles bool
-	// refusable is false for deletes and their cascades. ON DELETE SET NULL makes a table with
-	// HISTORY grow, but an owner with a full quota must be able to delete.
+	// refusable is false if all writes are deletes or their cascades, which may exceed the quota.
+	// ON DELETE SET NULL makes a table with HISTORY grow, but a full owner must be able to delete.
 	refusable bool
 	// restoredBytes is the part of amount that an undo writes.
 	restoredBytes int64
-	// reindexedBytes is the part of amount that packed full-text indexes take for updates that don't
-	// enlarge their rows. The old words are freed later, but an owner must be able to cut text.
+	// reindexedBytes is the part of amount that updates add to packed full-text
+	// indexes without enlarging their rows. It may exceed the quota: the old words
+	// are freed only later, but a full owner must be able to shorten a text.
 	reindexedBytes int64
 }
 
-// context returns the context in which to charge the change.
+// context returns ctx, exempted from quotas if the change must not be refused.
 func (c *ownerChange) context(ctx context.Context) context.Context {
 	if c.refusable || c.amount.Bytes <= 0 {
 		return ctx
@@ -48,8 +50,8 @@ func (c *ownerChange) context(ctx context.Context) context.Context {
 	return quota.Exempt(ctx)
 }
 
-// charge reserves quota for writes that were planned on v, or refuses them. The sizes are those
-// that SHOW USAGE reports. The caller must settle the result.
+// charge reserves quota for writes that were planned on v, and fails if a quota is exceeded. The
+// sizes are those that SHOW USAGE reports. The caller must call settle or cancel on the result.
 func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.Write) (
 	*charges, error,
 ) {
@@ -86,8 +88,8 @@ func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.
 	return c, nil
 }
 
-// CheckQuota returns the error that a commit of the transaction would get from the quotas. It
-// charges nothing, and so leaves out the owners for whom only another node could say.
+// CheckQuota returns the quota error that a commit of tx would get. It charges
+// nothing, and skips the owners whose shards are not on this node.
 func (w *Writer) CheckQuota(ctx context.Context, v *store.View, tx *Transaction) error {
 	if w.Quotas.Rows == nil {
 		return nil
@@ -110,7 +112,8 @@ func (c *charges) cancel() {
 	}
 }
 
-// settle records the outcome of the proposal. After an error the log may still apply it.
+// settle confirms the reservations, or cancels them if the commands were refused or were a
+// retry. After a timeout they stay charged, because the log may still apply the commands.
 func (c *charges) settle(err error, outs ...apply.Outcome) {
 	if c == nil {
 		return
@@ -129,7 +132,7 @@ func (c *charges) settle(err error, outs ...apply.Outcome) {
 	}
 }
 
-// measure sums up the writes by owner.
+// measure returns the effect of the writes on each owner's quota usage.
 func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerChange, err error) {
 	positions := make(map[ident.UserID]int)
 	for _, writes := range lists {
@@ -167,9 +170,9 @@ func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerCh
 	return exemptRestored(all), nil
 }
 
-// exemptRestored lets an undo pass while the owner has one byte left. The versions that it restores
-// are still charged, and the owner can't free them. Usage can at most double in this way. It
-// exempts reindexedBytes too.
+// exemptRestored moves restoredBytes and reindexedBytes into separate changes that can't
+// be refused. An UNDO thus needs only one free byte: the old versions that it restores
+// are still charged, and the owner can't free them. Usage can at most double in this way.
 func exemptRestored(all []ownerChange) []ownerChange {
 	for i := range len(all) {
 		if exempt := max(all[i].restoredBytes-1, 0) + all[i].reindexedBytes; exempt > 0 {
@@ -180,8 +183,9 @@ func exemptRestored(all []ownerChange) []ownerChange {
 	return all
 }
 
-// growthOf returns the results of changeOf and indexGrowth. A restored row of a copy was not
-// charged, so deleting it frees nothing, and changing it counts as an insert.
+// growthOf returns a write's effect on quota usage, and separately the bytes that
+// it adds to indexes. The rows of a table copy from RESTORE TABLE were never
+// charged, so deleting one frees nothing, and updating one counts as an insert.
 func (w *Writer) growthOf(v *store.View, one *writeset.Write) (
 	c quota.Amount, indexes int64, err error,
 ) {
@@ -202,7 +206,7 @@ func (w *Writer) growthOf(v *store.View, one *writeset.Write) (
 	return c, indexes, err
 }
 
-// changeOf returns what one write changes of its owner's usage.
+// changeOf returns the effect of one write on its owner's quota usage, without indexes.
 func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, err error) {
 	switch one.Op {
 	case row.Append:
@@ -226,7 +230,7 @@ func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, e
 		c.Bytes -= old
 		return c, err
 	}
-	// The old version stays charged.
+	// The old version stays in the history, so it is still charged.
 	if g, ok := one.User.Group(); ok && w.Quotas.GroupHistory {
 		if c.OldBytes, err = w.currentSize(v, one); err == nil {
 			c.Moderates, err = w.moderates(v, g, one.Origin)
@@ -235,14 +239,14 @@ func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, e
 	return c, err
 }
 
-// moderates reports whether a change is by an admin of the group, or by an account that is no
-// member and so must be a back end.
+// moderates reports whether a change was made by an admin of the group, or by a
+// non-member, which can only be a back end.
 func (w *Writer) moderates(v *store.View, g ident.GroupID, o *row.Origin) (bool, error) {
 	if o == nil || o.Author == "" {
 		return false, nil
 	}
 	role, err := group.Reader{DB: w.DB}.Role(v, g, o.Author)
-	// Any user may be the cause of a write by a flow or a definer's procedure.
+	// A flow or a SECURITY DEFINER procedure may write on behalf of any user, member or not.
 	return role == ident.Admin || role == "" && o.Kind != row.ByDefiner, err
 }
 
@@ -262,7 +266,7 @@ func (w *Writer) indexGrowth(v *store.View, one *writeset.Write) (int64, error) 
 	return quota.IndexGrowth(v, part, &c)
 }
 
-// recentBytes returns the size of a write's entries in packed full-text indexes.
+// recentBytes returns the size of the entries that a write adds to packed full-text indexes.
 func recentBytes(one *writeset.Write) (size int64) {
 	for _, e := range one.Entries {
 		if textblock.IsRecent(e.Index) {

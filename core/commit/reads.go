@@ -20,14 +20,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// What policies and definers' procedures have read becomes conditions of the commit; see
-// docs/adr/0065-validated-reads.md.
+// Read validation: the key ranges that a policy, a procedure or a statement has read become
+// conditions of its commit, which is refused if they have changed. A read is "dated" once it
+// has the seq that its shard had applied in the snapshot. See docs/adr/0065-validated-reads.md.
 
-// maxExactReadBytes is the size of a commit's reads from which further ones cover all rows, unless
-// they are small.
+// maxExactReadBytes limits the memory for a commit's key ranges. Beyond it,
+// each further large read is widened to all of the owner's rows of the table.
 const maxExactReadBytes = 1 << 20
 
-// dateReads adds reads to dst, with the state that they had in v.
+// dateReads adds reads that were made in v to dst, each with the seq that its
+// shard had applied in v, and with the number of entries in its index ranges.
 func (w *Writer) dateReads(
 	ctx context.Context, dst *readset.Set, v *store.View, reads *readset.Set,
 ) error {
@@ -52,7 +54,7 @@ func (w *Writer) dateReads(
 		if len(keys) == 0 {
 			dst.Add(target)
 		}
-		for _, s := range keys { // a large range is scanned once, however many statements read it
+		for _, s := range keys { // skip large ranges that dst has, to validate them only once
 			if s.Entries <= readset.FewEntries || !dst.Implies(target, s) {
 				dst.Add(target, s)
 			}
@@ -69,8 +71,9 @@ func (w *Writer) appliedSeq(v *store.View, shard ident.ShardID) (clock.Seq, erro
 	return apply.AppliedSeq(v, part)
 }
 
-// addOwnReads takes the locks for all reads of a statement, and adds those of its own that must be
-// validated to dated, which has the others. cs are the commands for the writes.
+// addOwnReads takes the read locks for a statement, and adds st.OwnReads to the reads
+// in dated, unless the statement is slow and may skip their validation (see
+// slow_reads.go). cs are the commands for its writes, to which it may add conditions.
 func (w *Writer) addOwnReads(
 	ctx context.Context, dated *readset.Set, st *Statement, writes []writeset.Write,
 	cs ...*command.Command,
@@ -82,14 +85,13 @@ func (w *Writer) addOwnReads(
 	}
 	w.markReads(cs, own)
 	if skipsValidation && !slices.ContainsFunc(own, func(r *readset.Read) bool {
-		return commandFor(cs, r.Shard) == nil // for example, because it was split meanwhile
+		return commandFor(cs, r.Shard) == nil // for example, the shard was split meanwhile
 	}) {
 		return w.requireUnread(cs, st.View, own, writes)
 	}
 	return w.dateReads(ctx, dated, st.View, &st.OwnReads.Set)
 }
 
-// commandFor returns the command for a shard, or nil.
 func commandFor(cs []*command.Command, shard ident.ShardID) *command.Command {
 	for _, c := range cs {
 		if c.Shard == shard {
@@ -99,7 +101,8 @@ func commandFor(cs []*command.Command, shard ident.ShardID) *command.Command {
 	return nil
 }
 
-// prepareShard gives the shard of a read what it needs to validate it.
+// prepareShard creates the journal or the system table that a shard needs to
+// validate r, if missing.
 func (w *Writer) prepareShard(ctx context.Context, v *store.View, r *readset.Read) error {
 	if r.AnyOwner {
 		return w.beginJournal(ctx, v, r.Shard)
@@ -107,31 +110,31 @@ func (w *Writer) prepareShard(ctx context.Context, v *store.View, r *readset.Rea
 	if r.Table < catalog.FirstTableID {
 		for _, k := range catalog.AllKept() {
 			if k.Table().ID == r.Table {
-				return w.createKept(ctx, v, r.Shard, k)
+				return w.ensureSystemTable(ctx, v, r.Shard, k)
 			}
 		}
 	}
 	return nil
 }
 
-// createKept gives a shard a system table, unless it has it.
-func (w *Writer) createKept(
+// ensureSystemTable creates the system table k on a shard, unless it exists there.
+func (w *Writer) ensureSystemTable(
 	ctx context.Context, v *store.View, shard ident.ShardID, k *catalog.Kept,
 ) error {
-	if remoteshard.InView(v, shard) { // Tell looks only at this node's partitions
+	if remoteshard.InView(v, shard) { // Tell would check only this node's partitions
 		part, err := w.Machine.Partition(shard)
 		if err != nil {
 			return err
 		}
-		if _, told, err := apply.Told(v, part, k.Table().ID); told || err != nil {
+		if _, exists, err := apply.Told(v, part, k.Table().ID); exists || err != nil {
 			return err
 		}
 	}
 	return w.On(shard).Tell(ctx, k)
 }
 
-// beginJournal starts the journal of a shard, which a new cluster lacks at first. A read of all
-// owners fails its validation without one, so only the next attempt can succeed.
+// beginJournal starts a shard's journal if it has none, as in a new cluster. A read of all owners
+// can be validated only with a journal that began before it, so the current attempt will fail.
 func (w *Writer) beginJournal(ctx context.Context, v *store.View, shard ident.ShardID) error {
 	j, err := w.Machine.Journal(shard)
 	if err != nil {
@@ -146,7 +149,8 @@ func (w *Writer) beginJournal(ctx context.Context, v *store.View, shard ident.Sh
 	return cmp.Or(err, out.Err)
 }
 
-// countEntries returns the keys of a read with Span.Entries set, or none if there are too many.
+// countEntries returns the key ranges of r, with the number of index entries that each has in
+// v. It returns none if there are too many entries, and the read then covers the whole table.
 func (w *Writer) countEntries(v *store.View, r *readset.Read) (readset.Keys, error) {
 	part, ok := v.Partition(r.Partition)
 	if !ok {
@@ -177,10 +181,10 @@ func (w *Writer) countEntries(v *store.View, r *readset.Read) (readset.Keys, err
 func (w *Writer) AddReads(
 	ctx context.Context, tx *Transaction, v *store.View, reads *readset.Set,
 ) error {
-	if n := len(tx.reads.All()) + len(reads.All()); n > tx.most.Rows && len(reads.All()) > 0 {
+	if n := len(tx.reads.All()) + len(reads.All()); n > tx.limit.Rows && len(reads.All()) > 0 {
 		return fault.New(fault.PayloadTooLarge, "the commit would have to check %d sets of rows that "+
 			"the transaction has read, but the limit is %d (limits.transaction_rows); split it into "+
-			"smaller transactions", n, tx.most.Rows)
+			"smaller transactions", n, tx.limit.Rows)
 	}
 	return w.dateReads(ctx, &tx.reads, v, reads)
 }
@@ -188,7 +192,7 @@ func (w *Writer) AddReads(
 // ReadBytes estimates the memory for the reads that the commit has to validate.
 func (tx *Transaction) ReadBytes() int { return tx.reads.Bytes() }
 
-// CheckReads returns TRANSACTION_CONFLICT unless reads that were made in v are still up to date.
+// CheckReads returns TRANSACTION_CONFLICT if any rows that were read in v have changed since.
 func (w *Writer) CheckReads(ctx context.Context, v *store.View, reads *readset.Set) error {
 	var dated readset.Set
 	if err := w.dateReads(ctx, &dated, v, reads); err != nil {
@@ -204,8 +208,8 @@ func (w *Writer) CheckReads(ctx context.Context, v *store.View, reads *readset.S
 	return err
 }
 
-// withReads appends the conditions for dated reads to the commands of their shards. Shards that are
-// only read get commands of their own, after the others.
+// withReads appends a command.Unchanged for each read to the command of its shard. Shards that
+// are only read get commands of their own, after the others. The reads must come from dateReads.
 func (w *Writer) withReads(cs []*command.Command, reads *readset.Set) []*command.Command {
 	for _, r := range reads.All() {
 		at := slices.IndexFunc(cs, func(c *command.Command) bool { return c.Shard == r.Shard })
@@ -225,7 +229,7 @@ func isRefused(out apply.Outcome) bool {
 	return out.Repeat || out.Stale || out.Reread || out.Err != nil
 }
 
-// failedRead returns the condition on reads for which a command was refused, or nil.
+// failedRead returns the read condition that caused a command to be refused, or nil if none did.
 func failedRead(c *command.Command, out apply.Outcome) *command.Write {
 	if out.Err == nil || out.Refused >= len(c.Writes) {
 		return nil
@@ -234,4 +238,31 @@ func failedRead(c *command.Command, out apply.Outcome) *command.Write {
 		return w
 	}
 	return nil
+}
+
+// addLease makes the commit conditional on the lease in ctx, if there is one, by adding the
+// lease's row to the validated reads. It fails if v shows that the lease is already lost. A single
+// server needs no condition, because its background work ends before it takes a lease again.
+func (w *Writer) addLease(ctx context.Context, dated *readset.Set, v *store.View) error {
+	if !w.InCluster {
+		return nil
+	}
+	lease := readset.LeaseOf(ctx)
+	if lease == nil {
+		return nil
+	}
+	part, ok := v.Partition(lease.Partition)
+	if !ok {
+		return readset.ErrLeaseLost
+	}
+	stored, found, err := table.Table{Part: part}.Peek(v, lease.Owner, lease.Key)
+	if err != nil {
+		return err
+	}
+	if !found || stored.Seq != lease.Seq {
+		return readset.ErrLeaseLost
+	}
+	var read readset.Set
+	read.Add(lease.Target, readset.Span{Lo: lease.Key, Hi: append(slices.Clip(lease.Key), 0)})
+	return w.dateReads(ctx, dated, v, &read)
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A write can be delayed until its owner has been dropped and removed, and someone else has the id.
-// So its command has the condition that no removal came after its view; see
-// docs/adr/0022-dropped-users.md.
+// A write can be delayed until its owner has been dropped and removed, and a
+// new user has the same id. So its command requires that the owner was not
+// removed after the write's snapshot; see docs/adr/0022-dropped-users.md.
 
-// ownerSeqs has for each owner the seq of their shard on which their first write was planned.
+// ownerSeqs maps each owner to their shard's applied seq when their first write was planned.
 type ownerSeqs map[ident.UserID]clock.Seq
 
-// noteOwner adds the owner of a write that was planned on v. A write that expects a stored row
-// needs no condition, because the removal deletes that row.
+// noteOwner adds the owner of a write that was planned on v to seqs. It skips a write
+// that expects an existing row, which fails anyway if a removal has deleted that row.
 func (w *Writer) noteOwner(seqs ownerSeqs, v *store.View, one *writeset.Write) error {
 	if _, noted := seqs[one.User]; noted || !one.Table.PerUser() || one.Expect != 0 {
 		return nil
@@ -29,7 +29,8 @@ func (w *Writer) noteOwner(seqs ownerSeqs, v *store.View, one *writeset.Write) e
 	return err
 }
 
-// requireOwners adds the conditions for the owners to the commands of their shards.
+// requireOwners adds to cs, for each owner, the condition that they were not
+// removed after their seq.
 func requireOwners(seqs ownerSeqs, layout keyspace.Layout, cs ...*command.Command) {
 	for owner, seq := range seqs {
 		if c := commandFor(cs, layout.Of(owner)); c != nil {

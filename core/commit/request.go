@@ -17,67 +17,70 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Request identifies what its sender may repeat.
+// Request identifies a statement or transaction that its client may retry. The shard stores a
+// record of it with the writes, and answers a retry from that record instead of applying it.
 type Request struct {
 	id    string
 	hash  uint64
 	cause cause
-	// Depth is how many flows led to the request; 0 for a client's. See DepthAt.
+	// Depth is the length of the chain of flows that led to the request, or 0 for a client's request.
 	Depth int
-	// Numbered is [command.Request.Numbered].
+	// Numbered is set if the id ends in a number that increases with each request
+	// of its client; see [command.Request].
 	Numbered bool
 }
 
-// NewRequest returns the request of an id, which is to mean the same text each time.
+// NewRequest returns a Request. A retry must have the same id and text, or it is refused.
 func NewRequest(id string, text []byte) *Request {
 	h := fnv.New64a()
 	h.Write(text) // a hash never returns an error
 	return &Request{id: id, hash: h.Sum64()}
 }
 
-// Command returns the request as a command has it that is not of a Writer.
-func (r *Request) Command() *command.Request { return r.with(nil) }
+// Command returns the request without a result, for callers that build their own commands.
+func (r *Request) Command() *command.Request { return r.withResult(nil) }
 
-// with returns the request as a command has it, with what it is answered with.
-func (r *Request) with(result []byte) *command.Request {
+// withResult returns the request for a command, with the result to return to retries.
+func (r *Request) withResult(result []byte) *command.Request {
 	return &command.Request{ID: r.id, Hash: r.hash, Result: result, Numbered: r.Numbered}
 }
 
-// Earlier is what an earlier copy of a request has done.
+// Earlier is the record of an earlier, committed attempt of a request.
 type Earlier struct {
 	shard  ident.ShardID
 	seq    clock.Seq
 	result []byte
 }
 
-// Seq returns "shard:seq" of what it has written.
+// Seq returns the position of the earlier attempt's commit as "shard:seq".
 func (e *Earlier) Seq() string { return e.shard.String() + ":" + e.seq.String() }
 
 func earlier(shard ident.ShardID, out apply.Outcome) *Earlier {
 	return &Earlier{shard, out.Seq, out.Result}
 }
 
-// A request that was sent again may be on its way twice. Its second copy can fail while the
-// first one is held up, on a node that stands still or in a queue, and would be applied after
-// the client was told of the failure. So the error that ends a second copy is recorded as the
-// outcome of the request where the first one would write, which then finds it.
+// Two attempts of a request can be in flight at once. The retry can fail while the first attempt
+// is delayed, on a stalled node or in a queue, and is then applied after the client saw the error.
+// To prevent that, Conclude records the retry's error as the request's result on the shards where
+// the first attempt would write. That attempt then finds the record, and is not applied.
 
-// final is the error that a request ended with, as it is recorded.
-type final struct {
+// savedError is the error of a failed request, as it is stored in the request record.
+type savedError struct {
 	Code     fault.Code   `json:"code"`
 	Message  string       `json:"message"`
 	Position int          `json:"position,omitempty"`
-	Marks    detail.Marks `json:"marks,omitempty"` // of Message
+	Marks    detail.Marks `json:"marks,omitempty"` // locate user ids in Message, for erasure
 }
 
-// ended is what an outcome and a txOutcome have in common.
-type ended struct {
-	Error *final `json:"error,omitempty"`
+// savedFailure is the stored result of a failed request. Decoding any other
+// result leaves Error nil.
+type savedFailure struct {
+	Error *savedError `json:"error,omitempty"`
 }
 
-// errorOf returns the error that a repeated request ended with, nil if with none.
+// errorOf returns the error in a request's stored result, or nil if the request succeeded.
 func errorOf(recorded []byte) error {
-	var e ended
+	var e savedFailure
 	if err := json.Unmarshal(recorded, &e); err != nil {
 		return fault.Wrap(fault.Corruption, err, "read the recorded result of a request")
 	}
@@ -89,12 +92,12 @@ func errorOf(recorded []byte) error {
 		e.Error.Message).At(0, e.Error.Position)
 }
 
-// Recall looks for what an earlier copy of a request has written, on all shards of the view:
-// which one it wrote to is known only after planning, and planning an INSERT again would find
-// its own rows. It returns nil when there is none.
+// Recall returns the record of an earlier attempt of a request, the saved error if that attempt
+// failed, or nil and no error if there was none. It searches all shards of the view, because the
+// shard is known only after planning, and planning an INSERT again would collide with its own rows.
 func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 	var failed error
-	asked := request.with(nil)
+	asked := request.withResult(nil)
 	shards := append(w.Machine.ShardsToRecall(request.id), remoteshard.ShardsInView(v)...)
 	slices.Sort(shards)
 	for _, s := range slices.Compact(shards) {
@@ -117,19 +120,19 @@ func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 		if failed = errorOf(out.Result); failed == nil {
 			return earlier(s, out), nil
 		}
-		// A copy that did write may have done so to another shard.
+		// Keep searching: another attempt may have committed on another shard.
 	}
 	return nil, failed
 }
 
-// Conclude records the error that a request ended with, where an earlier copy of it would
-// write for an owner. It returns what that copy has done if it was faster, else nil.
+// Conclude records failure as the final result of a request on the shards that a delayed attempt
+// could write for owner. It returns the record of an attempt that was committed first, or else nil.
 func (w *Writer) Conclude(
-	ctx context.Context, request *Request, owner ident.UserID, told error,
+	ctx context.Context, request *Request, owner ident.UserID, failure error,
 ) (*Earlier, error) {
-	f := fault.From(told)
+	f := fault.From(failure)
 	marks := detail.MarksOf(f.Message, f)
-	recorded, err := json.Marshal(ended{&final{f.Code, f.Message, f.Position, marks}})
+	recorded, err := json.Marshal(savedFailure{&savedError{f.Code, f.Message, f.Position, marks}})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "record the error of a request")
 	}
@@ -138,7 +141,7 @@ func (w *Writer) Conclude(
 		layout.Of(owner), layout.Shared(),
 		ident.SystemShard, // where a transaction with RUN FLOW records its request
 	} {
-		c := &command.Command{Shard: s, Clock: w.Clock.Now(), Request: request.with(recorded)}
+		c := &command.Command{Shard: s, Clock: w.Clock.Now(), Request: request.withResult(recorded)}
 		var out apply.Outcome
 		switch {
 		case w.Log.Holds(s):

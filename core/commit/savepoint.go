@@ -9,18 +9,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// Savepoint is a state of a transaction that it can return to.
+// Savepoint is a state of a transaction to which it can be rolled back.
 type Savepoint struct {
 	set     writeset.Mark
 	undo    int
 	answers int
 }
 
-// Savepoint returns the transaction's present state, in constant time. Until it is released, the
-// transaction saves what it overwrites.
+// Savepoint returns the transaction's current state, in constant time. Until ReleaseSavepoints,
+// the transaction keeps the previous version of each pending write that it replaces.
 func (tx *Transaction) Savepoint() *Savepoint {
 	tx.savepoints++
-	return &Savepoint{tx.set.Mark(), len(tx.undo), len(tx.outcome.Affected)}
+	return &Savepoint{tx.set.Mark(), len(tx.undo), len(tx.results.Affected)}
 }
 
 // ReleaseSavepoints records that n savepoints will not be used again.
@@ -31,21 +31,21 @@ func (tx *Transaction) ReleaseSavepoints(n int) {
 	}
 }
 
-// SavedSize returns how much the transaction holds for a rollback to its savepoints.
+// SavedSize returns the rows and bytes that the transaction retains for rollbacks to savepoints.
 func (tx *Transaction) SavedSize() Size {
 	rows, bytes := tx.set.Saved()
 	return Size{rows + len(tx.undo), bytes}
 }
 
-// RollbackTo undoes the statements since a savepoint, which were not added as repeatable. The
-// savepoint stays valid, and later ones don't.
+// RollbackTo discards the writes and results of the statements since sp, which must not
+// have been added as repeatable. sp stays valid, and later savepoints become invalid.
 func (tx *Transaction) RollbackTo(sp *Savepoint) {
 	tx.Undo(sp)
-	tx.outcome.Affected = tx.outcome.Affected[:sp.answers]
+	tx.results.Affected = tx.results.Affected[:sp.answers]
 }
 
-// Undo is RollbackTo for a client's savepoint. It keeps the recorded results of the undone
-// statements, because a repeated request runs those statements again.
+// Undo discards the writes since sp, for ROLLBACK TO SAVEPOINT. Unlike RollbackTo, it keeps
+// the saved results of those statements, because a retry of the transaction sends them again.
 func (tx *Transaction) Undo(sp *Savepoint) {
 	tx.set.RollbackTo(sp.set)
 	for _, undo := range slices.Backward(tx.undo[sp.undo:]) {
@@ -56,17 +56,17 @@ func (tx *Transaction) Undo(sp *Savepoint) {
 	tx.bytes.Store(int64(tx.set.Bytes() + tx.lockBytes))
 }
 
-// saveCondition lets a rollback restore a condition of a shard, before it is set to next.
-func (tx *Transaction) saveCondition(shard ident.ShardID, k lockKey, next *command.Write) {
-	before, had := tx.conditions[shard][k]
+// saveExtraWrite records how to restore an entry of tx.extraWrites that is about to be set to next.
+func (tx *Transaction) saveExtraWrite(shard ident.ShardID, k lockKey, next *command.Write) {
+	before, had := tx.extraWrites[shard][k]
 	if tx.savepoints == 0 || had && reflect.DeepEqual(&before, next) {
 		return
 	}
 	tx.undo = append(tx.undo, func() {
 		if had {
-			tx.conditions[shard][k] = before
-		} else if delete(tx.conditions[shard], k); len(tx.conditions[shard]) == 0 {
-			delete(tx.conditions, shard)
+			tx.extraWrites[shard][k] = before
+		} else if delete(tx.extraWrites[shard], k); len(tx.extraWrites[shard]) == 0 {
+			delete(tx.extraWrites, shard)
 		}
 	})
 }

@@ -19,39 +19,40 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A slow statement would never pass the validation of its own reads while others keep writing, and
-// making those wait for it would stall them. So it commits without that validation, as if it had
-// run at the time of its snapshot. That order is valid unless another commit has relied on the
-// state of its target tables since then:
+// A slow statement would never pass the validation of its own reads while others keep writing,
+// and blocking those writers would stall them. So it commits without that validation, as if it
+// had run at the time of its snapshot. That serial order is valid unless a rival exists: a commit
+// since the snapshot that has read one of the statement's targets, the tables that it writes.
 //
-//   - Every commit with validated reads has a shared lock on the tables that it has read, for as
-//     long as it is in the log. It notes the time when it releases them.
-//   - A slow statement has an exclusive lock on its targets. If nobody has released them since it
-//     began to plan, it skips the validation.
+//   - Every commit with validated reads holds a shared lock on the tables that it has read,
+//     until the log returns its outcome. It records the time at which it releases them.
+//   - A slow statement locks its targets exclusively. If no shared lock on them was
+//     released since it began to plan, it has no rival, and skips the validation.
 //   - Otherwise it is validated. If that fails, it keeps its locks, so its next attempt succeeds.
 //
-// Writes without reads take no lock, and never wait for one. A statement gives its locks up before
-// it waits for a turn.
+// Writes without reads neither take these locks nor wait for them. A statement
+// releases its locks before it queues for a row.
 //
-// The locks are those of one node. In a cluster the shard has the last word, so that safety does
-// not depend on who leads it: commits mark the tables that they have read (command.MarkRead), and a
-// statement that skips the validation is refused if one of its targets was marked after its
-// snapshot (command.Unread). Such statements are sent to the leader, where the locks keep rivals
-// from starving them. See docs/adr/0079-read-then-write.md.
+// The locks are local to a node. In a cluster the shard checks for rivals too, so that
+// safety does not depend on which node leads it: commits mark the tables that they have
+// read (command.MarkRead), and a statement that skips the validation is refused if one of
+// its targets was marked after its snapshot (command.Unread). Such statements run on the
+// leader, whose locks keep rivals from starving them. See docs/adr/0079-read-then-write.md.
 
 const (
-	// slowAfter is the time in planning and in the log after which a statement counts as slow.
+	// slowAfter is the total time of planning and proposing after which a statement counts as slow.
 	slowAfter = maxWriterYield
-	// maxReadLockWait only has to exceed the timeouts of statements.
+	// maxReadLockWait is effectively unlimited: the statement's own timeout ends the wait first.
 	maxReadLockWait = 24 * time.Hour
 )
 
-// readLocks are the locks on one owner's rows of a table. The zero value is ready to use.
+// readLocks is the lock table that detects the rivals of slow statements. Each
+// lock covers one owner's rows of a table. The zero value is ready to use.
 type readLocks struct {
 	table locktable.Table
 	clock atomic.Uint64
-	// released has the clock at the last release, by a hash of the key. A collision only causes a
-	// needless validation.
+	// released holds, by key hash, the value of clock when a shared lock was last
+	// released. A hash collision only causes a needless validation.
 	released [1024]atomic.Uint64
 }
 
@@ -64,17 +65,17 @@ func tableKey(table ident.TableID, owner ident.UserID) locktable.Key {
 	return locktable.Key{Kind: locktable.WholeTable, Table: table, Owner: owner}
 }
 
-// heldReads are the readLocks of one statement or commit.
+// heldReads are the locks in readLocks that one statement or transaction holds.
 type heldReads struct {
 	locks  *readLocks
 	holder *locktable.Holder
 	read   []locktable.Key
-	slow   bool // it has exclusive locks
+	slow   bool // it holds exclusive locks, as only slow statements do
 }
 
-// take locks the tables of reads, and exclusively those of targets. It returns the targets that it
-// did not have before.
-func (h *heldReads) take(ctx context.Context, reads []*readset.Read, targets []locktable.Key) (
+// acquire takes shared locks on the tables of reads, and exclusive locks on
+// targets, in key order. It returns the targets that were not already locked by h.
+func (h *heldReads) acquire(ctx context.Context, reads []*readset.Read, targets []locktable.Key) (
 	fresh []locktable.Key, err error,
 ) {
 	var wanted []locktable.Request
@@ -100,7 +101,7 @@ func (h *heldReads) take(ctx context.Context, reads []*readset.Read, targets []l
 			err = h.holder.Wait(ctx, req, maxReadLockWait)
 		}
 		switch {
-		case errors.Is(err, locktable.ErrDeadlock): // only locks of an earlier attempt are out of order
+		case errors.Is(err, locktable.ErrDeadlock): // caused by locks from an earlier attempt
 			h.release()
 			i, fresh, err = -1, nil, nil
 		case err != nil:
@@ -133,29 +134,30 @@ func (h *heldReads) release() {
 
 var processStart = time.Now()
 
-// attempts measures the attempts of a statement.
+// attempts tracks a statement's attempts, to decide whether it may skip read validation.
 type attempts struct {
-	began time.Duration // of the current one, since processStart
-	clock uint64        // readLocks.clock at that time
-	spent time.Duration // in planning and in the log
-	// metRival is set if a command.Unread has refused the previous one. The next is validated, which
-	// succeeds if the rivals write other ranges.
-	metRival bool
+	began time.Duration // start of the current attempt, since processStart
+	clock uint64        // readLocks.clock at the start of the current attempt
+	spent time.Duration // total time of planning and proposing
+	// hasRival is set if the shard refused the previous attempt because another commit had read
+	// its targets. The next attempt is validated, which succeeds if the rivals write other ranges.
+	hasRival bool
 }
 
-// BeginAttempt must be called before each plan of a statement that has Statement.OwnReads.
+// BeginAttempt starts timing an attempt. Call it before each plan of a statement with OwnReads.
 func (t *Turn) BeginAttempt() {
 	t.attempts.began, t.attempts.clock = time.Since(processStart), t.turns.readLocks.clock.Load()
 }
 
-// endPlanning adds the time of the current plan to that which the statement has spent.
+// endPlanning adds the time since BeginAttempt to attempts.spent, if the statement has read rows.
 func (t *Turn) endPlanning(own *readset.Own) {
 	if len(own.Reads()) > 0 {
 		t.attempts.spent += time.Since(processStart) - t.attempts.began
 	}
 }
 
-// endProposal is called after lockReads, with the time that the log took.
+// endProposal adds the proposal's duration to attempts.spent, and releases the
+// read locks, unless the statement is slow and keeps them for its next attempt.
 func (t *Turn) endProposal(took time.Duration) {
 	if t == nil {
 		return
@@ -165,8 +167,8 @@ func (t *Turn) endProposal(took time.Duration) {
 	}
 }
 
-// lockReads takes the locks for a statement's reads, and reports whether it may skip the validation
-// of its own. others are the reads that are always validated.
+// lockReads takes the read locks for a statement, and reports whether it is slow and has no
+// rival, so that the reads in own need no validation. The reads in others are always validated.
 func (t *Turn) lockReads(
 	ctx context.Context, own []*readset.Read, others *readset.Set, writes []writeset.Write,
 ) (skipsValidation bool, err error) {
@@ -180,12 +182,12 @@ func (t *Turn) lockReads(
 	if len(own) > 0 && t.attempts.spent >= slowAfter {
 		targets = tablesOf(writes)
 	}
-	fresh, err := t.reads.take(ctx, slices.Concat(own, others.All()), targets)
-	metRival := t.attempts.metRival || slices.ContainsFunc(fresh, func(key locktable.Key) bool {
+	fresh, err := t.reads.acquire(ctx, slices.Concat(own, others.All()), targets)
+	hasRival := t.attempts.hasRival || slices.ContainsFunc(fresh, func(key locktable.Key) bool {
 		return t.turns.readLocks.lastRelease(key).Load() > t.attempts.clock
 	})
-	t.attempts.metRival = false
-	return len(targets) > 0 && !metRival, err
+	t.attempts.hasRival = false
+	return len(targets) > 0 && !hasRival, err
 }
 
 func tablesOf(writes []writeset.Write) (keys []locktable.Key) {
@@ -197,7 +199,8 @@ func tablesOf(writes []writeset.Write) (keys []locktable.Key) {
 	return keys
 }
 
-// markReads adds a command.MarkRead for the reads on the shards that cs write.
+// markReads adds a command.MarkRead for each read on a shard that cs write, so
+// that slow statements on other nodes detect this commit as a rival.
 func (w *Writer) markReads(cs []*command.Command, reads []*readset.Read) {
 	if !w.InCluster {
 		return
@@ -209,7 +212,8 @@ func (w *Writer) markReads(cs []*command.Command, reads []*readset.Read) {
 	}
 }
 
-// requireUnread adds a command.Unread for the written tables of the owners that were read in v.
+// requireUnread adds the condition that no commit since v has read the tables that a
+// slow statement writes. It covers only the owners whose rows the statement has read.
 //
 // REQUIRES: cs has a command for the shard of each read.
 func (w *Writer) requireUnread(

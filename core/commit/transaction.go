@@ -25,39 +25,39 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Transaction has the writes of an open transaction, and the rows that it has locked. Each
-// carries the seq that its row had in the one view which is read, so a commit is refused when
-// another was faster: snapshot isolation, in which write skew is possible. Rows read by
-// SELECT ... FOR UPDATE are checked like written ones.
+// Transaction buffers the writes and row locks of an open transaction. Each has the
+// seq that its row had in the transaction's snapshot, and the commit is refused if
+// the row has changed since. This is snapshot isolation, which allows write skew.
+// Rows that were read by SELECT ... FOR UPDATE are checked like written ones.
 //
-// Its methods are called one after another, but for Size.
+// Only Size is safe for concurrent use.
 type Transaction struct {
-	most      Size
+	limit     Size
 	set       writeset.Set
 	locks     map[lockKey]command.Write
-	lockBytes int // of the long keys in locks
-	// conditions are what has to hold in shards that are written to, and notes that go there.
-	conditions map[ident.ShardID]map[lockKey]command.Write
-	// reads are validated by the commit. A savepoint does not undo them.
+	lockBytes int // total size of the keys in locks that exceed keysize.Short
+	// extraWrites are the conditions and system table writes to commit with the rows, by shard.
+	extraWrites map[ident.ShardID]map[lockKey]command.Write
+	// reads and owners become conditions of the commit. A rollback to a savepoint keeps them.
 	reads  readset.Set
-	owners ownerSeqs // likewise
+	owners ownerSeqs
 
-	savepoints int          // not released yet
-	undo       []func()     // restores the locks and conditions, while there are savepoints
-	rows       atomic.Int64 // of set and locks
+	savepoints int          // number of savepoints that are not released yet
+	undo       []func()     // restores locks and extraWrites; empty without savepoints
+	rows       atomic.Int64 // number of entries in set and locks
 	bytes      atomic.Int64
 
-	cause        cause // see noteCause
+	cause        cause // the writer and payer to record; see noteCause
 	payersDiffer bool
 	writerNoted  bool
 	labelled     bool // some of the writes may have a label
 
-	outcome txOutcome  // of its writes so far
-	kept    int        // bytes of rows in outcome
-	replay  *txOutcome // not nil while a repeated request is answered
+	results    savedTxResult  // of the statements so far, for retries
+	savedBytes int            // size of the RETURNING rows and insert ids in results
+	replay     *savedTxResult // the earlier attempt's results if this is a retry, or else nil
 }
 
-// Size is how much a transaction writes.
+// Size is an amount of data in a transaction.
 type Size struct{ Rows, Bytes int }
 
 type lockKey struct {
@@ -66,35 +66,37 @@ type lockKey struct {
 	pk    string
 }
 
-// txOutcome is what a repeated transaction is answered with.
-type txOutcome struct {
-	origin // comes first, which WriterAt relies on
+// savedTxResult holds the results of a transaction's write statements, as JSON
+// in its request record. A retry is answered from it.
+type savedTxResult struct {
+	flowOrigin // must be first: recordedOrigin recognizes it by the JSON's prefix
 
-	Affected  []int64           `json:"affected"`             // of its writes, in order
-	Returned  map[int]*returned `json:"returned,omitempty"`   // by position in Affected
-	InsertIDs map[int]*int64    `json:"insert_ids,omitempty"` // likewise
-	Warnings  map[int][]string  `json:"warnings,omitempty"`   // likewise, up to maxWarned
-	Seq       string            `json:"seq"`
+	Affected  []int64            `json:"affected"`             // row count of each statement
+	Returned  map[int]*savedRows `json:"returned,omitempty"`   // by position in Affected
+	InsertIDs map[int]*int64     `json:"insert_ids,omitempty"` // by position in Affected
+	Warnings  map[int][]string   `json:"warnings,omitempty"`   // by position in Affected
+	Seq       string             `json:"seq"`
 
-	told int // writes that were answered again
+	replayed int // number of results that Again has returned
 }
 
-// Begin returns a transaction that may write so much.
-func Begin(most Size) *Transaction {
-	return &Transaction{most: most, locks: make(map[lockKey]command.Write), owners: make(ownerSeqs)}
+// Begin returns an empty transaction, which may grow up to limit.
+func Begin(limit Size) *Transaction {
+	return &Transaction{limit: limit, locks: make(map[lockKey]command.Write), owners: make(ownerSeqs)}
 }
 
-// Size returns how much the transaction writes by now.
+// Size returns the rows and bytes that the transaction has written or locked so far.
 func (tx *Transaction) Size() Size { return Size{int(tx.rows.Load()), int(tx.bytes.Load())} }
 
-// Pending is result.Env.Pending.
+// Pending returns the uncommitted writes, which the transaction's later statements must see.
 func (tx *Transaction) Pending() *writeset.Set { return &tx.set }
 
-// Lock is result.Env.Lock.
+// Lock records that SELECT ... FOR UPDATE has read a row at seq. It blocks
+// nobody: the commit fails if the row has changed.
 func (tx *Transaction) Lock(t *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) {
 	k := lockKey{t.ID, owner, string(pk)}
 	if _, ok := tx.locks[k]; ok || seq == 0 {
-		return // a row of the transaction's own has no seq to check
+		return // already locked, or an uncommitted row of this transaction
 	}
 	tx.locks[k] = command.Write{
 		Table: t.ID, Schema: t.Version, User: owner, Expect: seq, PK: []byte(k.pk),
@@ -114,9 +116,10 @@ func (tx *Transaction) Lock(t *ddl.Table, owner ident.UserID, pk []byte, seq clo
 	}
 }
 
-// Repeat has the transaction answer what an earlier copy of it has, and write nothing.
+// Repeat marks the transaction as a retry of first. Again then returns the
+// saved results, and Commit writes nothing.
 func (tx *Transaction) Repeat(first *Earlier) error {
-	var o txOutcome
+	var o savedTxResult
 	if err := json.Unmarshal(first.result, &o); err != nil {
 		return fault.Wrap(fault.Corruption, err, "read the recorded outcome of a transaction")
 	}
@@ -125,20 +128,20 @@ func (tx *Transaction) Repeat(first *Earlier) error {
 	return nil
 }
 
-// Again returns what the next write was answered with in an earlier copy of the transaction.
-// There is none unless repeats.
+// Again returns the saved result of the next write statement of a retried transaction.
+// repeats is false if Repeat was not called, and the caller must then run the statement.
 func (tx *Transaction) Again() (a Answer, repeats bool, err error) {
 	first := tx.replay
 	if first == nil {
 		return a, false, nil
 	}
-	n := first.told
+	n := first.replayed
 	if n == len(first.Affected) {
 		return a, true, fault.New(fault.InvalidParameter,
 			"this request_id was used for another transaction; use a new id for each request")
 	}
-	first.told++
-	o := outcome{
+	first.replayed++
+	o := savedResult{
 		Affected: first.Affected[n], Returned: first.Returned[n], InsertID: first.InsertIDs[n],
 		Warnings: first.Warnings[n],
 	}
@@ -146,22 +149,22 @@ func (tx *Transaction) Again() (a Answer, repeats bool, err error) {
 	return a, true, err
 }
 
-// Add has the writes of a statement join those of a transaction. For a repeatable request their
-// answer is remembered.
+// Add checks a statement's writes and adds them to a transaction. If repeatable is set, the
+// request has an id, and the statement's RETURNING rows and warnings are saved for a retry.
 func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeatable bool) (
 	Answer, error,
 ) {
 	if _, err := w.authorize(ctx, st, &tx.set); err != nil {
 		return Answer{}, err
 	}
-	st.attribute()
+	st.setOrigins()
 	if err := cmp.Or(tx.checkSameRules(st), tx.checkSameLabel(st)); err != nil {
 		return Answer{}, err
 	}
 	if err := w.checkSameKeys(tx, st); err != nil {
 		return Answer{}, err
 	}
-	if err := w.membership(st, tx.keep); err != nil {
+	if err := w.checkMembership(st, tx.addExtraWrite); err != nil {
 		return Answer{}, err
 	}
 	if err := w.addFiles(ctx, tx, st); err != nil {
@@ -174,12 +177,12 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	if planned.Writes != nil {
 		rows := tx.set.Len() + planned.Writes.Len() + len(tx.locks)
 		bytes := tx.set.Bytes() + planned.Writes.Bytes()
-		if rows > tx.most.Rows || bytes > tx.most.Bytes {
+		if rows > tx.limit.Rows || bytes > tx.limit.Bytes {
 			return Answer{}, fault.New(fault.PayloadTooLarge,
 				"the transaction would have %d rows and %d bytes, but the limits are %d rows and "+
 					"%d bytes (limits.transaction_rows, limits.transaction_size); split it into "+
 					"smaller transactions",
-				rows, bytes, tx.most.Rows, tx.most.Bytes)
+				rows, bytes, tx.limit.Rows, tx.limit.Bytes)
 		}
 		for one := range planned.Writes.All() {
 			if err := w.noteOwner(tx.owners, st.View, one); err != nil {
@@ -192,15 +195,15 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 		tx.rows.Store(int64(tx.set.Len() + len(tx.locks)))
 		tx.bytes.Store(int64(tx.set.Bytes() + tx.lockBytes))
 	}
-	if err := tx.remember(planned, repeatable); err != nil {
+	if err := tx.saveResult(planned, repeatable); err != nil {
 		return Answer{}, err
 	}
-	return answerOf(planned, 0, 0), tx.rememberInsertID(st)
+	return answerOf(planned, 0, 0), tx.saveInsertID(st)
 }
 
-// checkSameRules refuses to change a pending row again after its table was locked, or its rules
-// may have changed. The merged write would have the new schema version, so the commit would no
-// longer notice that the first write was missed by a fill, or was checked under the old rules.
+// checkSameRules fails if a transaction writes a row again after its table was locked, or its
+// access rules may have changed. The merged write would have the new schema version, so the commit
+// would not notice that the first write was checked under the old rules, or missed by a backfill.
 func (tx *Transaction) checkSameRules(st *Statement) error {
 	for one := range st.Planned.Writes.All() {
 		first := tx.set.Lookup(one.Table.ID, one.User, one.PK)
@@ -216,10 +219,10 @@ func (tx *Transaction) checkSameRules(st *Statement) error {
 	return nil
 }
 
-// remember notes the outcome of a write for a repeated request. Rows of
-// RETURNING are kept as long as they are few.
-func (tx *Transaction) remember(planned *result.Result, repeatable bool) error {
-	o := &tx.outcome
+// saveResult appends a statement's result to tx.results. RETURNING rows are
+// dropped once they exceed maxReturned.
+func (tx *Transaction) saveResult(planned *result.Result, repeatable bool) error {
+	o := &tx.results
 	o.Affected = append(o.Affected, planned.Affected)
 	if repeatable && planned.Undo.Warnings != nil && len(o.Warnings) < maxWarned {
 		if o.Warnings == nil {
@@ -230,28 +233,29 @@ func (tx *Transaction) remember(planned *result.Result, repeatable bool) error {
 	if !repeatable || planned.Returned == nil {
 		return nil
 	}
-	rows, err := recordRows(planned, 0, maxReturned-tx.kept)
+	rows, err := saveRows(planned, 0, maxReturned-tx.savedBytes)
 	if err != nil {
 		return err
 	}
 	if o.Returned == nil {
-		o.Returned = make(map[int]*returned)
+		o.Returned = make(map[int]*savedRows)
 	}
 	o.Returned[len(o.Affected)-1] = rows
 	b, err := json.Marshal(rows)
-	tx.kept += len(b)
+	tx.savedBytes += len(b)
 	return err
 }
 
-// maxReturned bounds the rows of RETURNING that are recorded of a transaction,
-// in bytes, so that they fit into its outcome.
+// maxReturned limits the bytes of RETURNING rows and insert ids that a transaction
+// saves for a retry, so that its request record stays within command.MaxResult.
 const maxReturned = command.MaxResult / 2
 
 // maxWarned bounds the statements of a transaction whose warnings are recorded.
 const maxWarned = 8
 
-// Commit writes what the transaction has planned on v, as one command for each shard, all or
-// none. It returns "shard:seq" of each, with commas between; "" when there was nothing to write.
+// Commit atomically writes a transaction that was planned on v, with one
+// command per shard. It returns "shard:seq" for each written shard, separated
+// by commas, or "" if there were no writes. request may be nil.
 func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, request *Request) (
 	seqs string, err error,
 ) {
@@ -267,7 +271,7 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 			return "", err
 		}
 	}
-	if err := tx.record(cs, request); err != nil {
+	if err := tx.attachRequest(cs, request); err != nil {
 		return "", err
 	}
 	written := len(cs)
@@ -279,20 +283,20 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	}
 	held := heldReads{locks: &w.turns.readLocks}
 	defer held.release()
-	if _, err := held.take(ctx, tx.reads.All(), nil); err != nil {
+	if _, err := held.acquire(ctx, tx.reads.All(), nil); err != nil {
 		return "", err
 	}
 	var charged *charges
-	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // Writes copies the list
+	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // without quotas, avoid the copy in Writes
 		if charged, err = w.charge(ctx, v, tx.set.Writes()); err != nil {
 			return "", err
 		}
 	}
 	began := time.Now()
 	outs, err := replica.ProposeAll(ctx, w.log(v), proposed)
-	w.took.Observe(time.Since(began))
+	w.logTimes.Observe(time.Since(began))
 	if err == nil && slices.ContainsFunc(outs, func(o apply.Outcome) bool { return o.Reread }) {
-		outs, err = w.commitThawed(ctx, v, cs)
+		outs, err = w.commitWithColdRows(ctx, v, cs)
 	}
 	charged.settle(err, outs...)
 	if err != nil {
@@ -306,7 +310,7 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	for i, out := range outs {
 		switch {
 		case out.Violated != nil:
-			return "", w.refusal(out)
+			return "", w.refusalError(out)
 		case out.Stale:
 			w.conflicts.Add(1)
 			return "", fault.New(fault.TransactionConflict,
@@ -328,35 +332,35 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	return strings.Join(list[:written], ","), nil
 }
 
-// record adds the request, which may be nil, to the first command. If the transaction has a cause,
-// every command gets a record, since flows look for it in the shard of the change.
-func (tx *Transaction) record(cs []*command.Command, request *Request) error {
+// attachRequest adds the request, which may be nil, to the first command. If the transaction has a
+// cause or a flow depth, every command gets a record, since flows look in the shard of the change.
+func (tx *Transaction) attachRequest(cs []*command.Command, request *Request) error {
 	for _, c := range cs {
 		if request = request.withCause(tx.cause); request == nil {
 			return nil
 		}
-		o := tx.outcome
-		o.origin = request.origin(c)
+		o := tx.results
+		o.flowOrigin = request.flowOrigin(c)
 		recorded, err := json.Marshal(o)
 		if err != nil {
 			return fault.Wrap(fault.Internal, err, "record the outcome of a transaction")
 		}
-		c.Request, request = request.with(recorded), request.forNextShard()
+		c.Request, request = request.withResult(recorded), request.forNextShard()
 	}
 	return nil
 }
 
-// commitThawed commits a transaction of which rows have become cold since it
-// began: they are in its view still, and have the seqs that it expects.
-func (w *Writer) commitThawed(ctx context.Context, v *store.View, cs []*command.Command) (
+// commitWithColdRows proposes a transaction again that was refused because some of its rows
+// were flushed to the cold tier meanwhile. It attaches their old values, which v still has.
+func (w *Writer) commitWithColdRows(ctx context.Context, v *store.View, cs []*command.Command) (
 	[]apply.Outcome, error,
 ) {
 	again := make([]*command.Command, len(cs))
 	for i, c := range cs {
-		next := *c // the one that was proposed is not to be changed
+		next := *c // a proposed command must not be modified
 		next.Writes = slices.Clone(c.Writes)
 		for j := range next.Writes {
-			if err := w.thaw(ctx, v, &next, &next.Writes[j]); err != nil {
+			if err := w.attachOldRow(ctx, v, &next, &next.Writes[j]); err != nil {
 				return nil, err
 			}
 		}
@@ -365,8 +369,8 @@ func (w *Writer) commitThawed(ctx context.Context, v *store.View, cs []*command.
 	return replica.ProposeAll(ctx, w.log(v), again)
 }
 
-// thaw gives a write the row that it changes.
-func (w *Writer) thaw(
+// attachOldRow sets the Old field of an update or delete to the row as it is in v.
+func (w *Writer) attachOldRow(
 	ctx context.Context, v *store.View, c *command.Command, one *command.Write,
 ) error {
 	if one.Old != nil || one.Op != row.Update && one.Op != row.Delete {
@@ -387,7 +391,8 @@ func (w *Writer) thaw(
 	return err
 }
 
-// commands returns the transaction's writes and checks, a command a shard.
+// commands builds one command per shard from the transaction's writes, locks and
+// conditions, in shard order. It returns none if the transaction has written no rows.
 func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, error) {
 	byShard := make(map[ident.ShardID]*command.Command)
 	now := w.Clock.Now()
@@ -413,7 +418,7 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 		}
 	}
 	if len(writes) == 0 {
-		return nil, nil // what was read was true in the view; there is nothing to order it with
+		return nil, nil // a read-only transaction is consistent as of its snapshot
 	}
 	for _, l := range tx.locks {
 		shard := layout.Shared()
@@ -423,7 +428,7 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 		c := at(shard)
 		c.Writes = append(c.Writes, l)
 	}
-	for shard, conditions := range tx.conditions {
+	for shard, conditions := range tx.extraWrites {
 		for _, condition := range conditions {
 			c := at(shard)
 			c.Writes = append(c.Writes, condition)
@@ -440,8 +445,7 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 	return cs, nil
 }
 
-// checksFirst orders the rows that are only checked before those that are
-// written.
+// checksFirst sorts command.Check conditions before all other writes.
 func checksFirst(a, b command.Write) int {
 	return cmp.Compare(min(a.Op, row.Insert), min(b.Op, row.Insert))
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// Statements are planned without a lock, and planned again where another was faster.
-// For a row that many write at once that is a race which some lose again and again. So
-// who has lost it once queues for the row, and who comes to a row with a queue stands
-// at its end: the first of the queue meets only those that were on their way when it
-// formed. Transactions don't queue, and nobody waits for a row while it holds one that
-// comes behind it, so there is no deadlock.
+// Statements are planned without locks, and planned again after a conflict. On a heavily contended
+// row, some would lose that race forever. So a statement that has lost once joins a FIFO queue for
+// the row, as does every later statement that writes a row with a queue. The head of a queue "has
+// the turn", and competes only with writes that were in flight when the queue formed.
+//
+// There is no deadlock, because transactions don't queue, and a statement
+// acquires its turns in rowID order.
 
-// rowID names a row.
+// rowID identifies a queue: that of a row or, with an empty pk, of a whole table or owner.
 type rowID struct {
 	table ident.TableID
 	user  ident.UserID
@@ -30,22 +31,21 @@ func (r rowID) compare(o rowID) int {
 	return cmp.Or(cmp.Compare(r.table, o.table), cmp.Compare(r.user, o.user), cmp.Compare(r.pk, o.pk))
 }
 
-// mostInQueue bounds the statements that queue for one row. Who finds the queue full
-// is refused.
-const mostInQueue = 10_000
+// maxQueueLength limits the statements in one row's queue. Further ones fail with a conflict.
+const maxQueueLength = 10_000
 
-// turns are the queues for rows. The zero turns are ready to use.
-type turns struct {
+// rowQueues holds a node's queues for contended rows. The zero value is ready to use.
+type rowQueues struct {
 	readLocks readLocks
 
-	busy atomic.Int32 // number of queues: without any nobody takes the lock
+	busy atomic.Int32 // len(queues), so that uncontended writes need not lock mu
 
 	mu     sync.Mutex
-	queues map[rowID][]chan struct{} // never empty; the first has its turn, and its channel is closed
+	queues map[rowID][]chan struct{} // no queue is empty; the head's channel is closed
 }
 
-// queued returns those of the rows that writes change that have a queue, in order.
-func (t *turns) queued(writes []writeset.Write) (rows []rowID) {
+// queuedRows returns, sorted, the rows that writes change or refer to and that have a queue.
+func (t *rowQueues) queuedRows(writes []writeset.Write) (rows []rowID) {
 	if t.busy.Load() == 0 {
 		return nil
 	}
@@ -62,8 +62,8 @@ func (t *turns) queued(writes []writeset.Write) (rows []rowID) {
 	return rows
 }
 
-// take waits for the turn at a row. The caller ends it with what take returns.
-func (t *turns) take(ctx context.Context, row rowID) (end func(), err error) {
+// acquire joins a row's queue and waits to reach its head. The caller must call end to leave it.
+func (t *rowQueues) acquire(ctx context.Context, row rowID) (end func(), err error) {
 	mine := make(chan struct{})
 	t.mu.Lock()
 	queue := t.queues[row]
@@ -74,10 +74,10 @@ func (t *turns) take(ctx context.Context, row rowID) (end func(), err error) {
 		}
 		t.busy.Add(1)
 		close(mine)
-	case mostInQueue:
+	case maxQueueLength:
 		t.mu.Unlock()
 		return nil, fault.New(fault.TransactionConflict,
-			"%d statements are already waiting to write the same row; try again later", mostInQueue)
+			"%d statements are already waiting to write the same row; try again later", maxQueueLength)
 	}
 	t.queues[row] = append(queue, mine)
 	t.mu.Unlock()
@@ -91,8 +91,8 @@ func (t *turns) take(ctx context.Context, row rowID) (end func(), err error) {
 	}
 }
 
-// leave takes a place out of a queue, and gives the turn to the next if it had it.
-func (t *turns) leave(row rowID, mine chan struct{}) {
+// leave removes a waiter from a row's queue. If it was the head, the next waiter is woken.
+func (t *rowQueues) leave(row rowID, mine chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	queue := t.queues[row]
@@ -109,12 +109,13 @@ func (t *turns) leave(row rowID, mine chan struct{}) {
 	}
 }
 
-// Turn are the rows at which a statement has its turn, and those where it waits for it next.
+// Turn holds one statement's positions in the queues for contended rows, and its
+// read locks, across all of its attempts. It is not safe for concurrent use.
 type Turn struct {
-	turns  *turns
-	held   []heldRow // in order
+	turns  *rowQueues
+	held   []heldRow // the rows whose queues it heads, sorted
 	wanted []rowID
-	read   *readTurn // nil until it meets a reader or loses a read
+	read   *readTurn // nil until it yields to a reader or fails a read validation
 
 	reads    *heldReads // nil until it has reads to lock
 	attempts attempts
@@ -125,18 +126,18 @@ type heldRow struct {
 	end func()
 }
 
-// Turn returns a statement's, which ends it.
+// Turn returns a Turn for a new statement. The caller must call End.
 func (w *Writer) Turn() *Turn { return &Turn{turns: &w.turns} }
 
-// End gives all rows up.
+// End leaves all queues and releases all read locks.
 func (t *Turn) End() {
 	t.reads.release()
 	t.read.release()
-	t.giveUp(0)
+	t.releaseFrom(0)
 }
 
-// Wait waits for the turn at the rows that the last Write met others at. It reports whether
-// there were any.
+// Wait queues for the rows or the table on which the last Write was Contested, and returns
+// when it is the statement's turn. waited is false if there was nothing to queue for.
 func (t *Turn) Wait(ctx context.Context) (waited bool, err error) {
 	rows := t.wanted
 	if t.wanted = nil; len(rows) == 0 {
@@ -144,14 +145,14 @@ func (t *Turn) Wait(ctx context.Context) (waited bool, err error) {
 	}
 	t.reads.release()
 	t.read.release()
-	return true, t.add(ctx, rows...)
+	return true, t.acquire(ctx, rows...)
 }
 
-func (t *Turn) wants(rows ...rowID) { t.wanted = rows }
+func (t *Turn) setWanted(rows ...rowID) { t.wanted = rows }
 
-// add has the statement wait for its turn at further rows. Those that it holds behind
-// one of them it gives up, and queues again.
-func (t *Turn) add(ctx context.Context, rows ...rowID) error {
+// acquire waits for the turn on further rows. To keep the lock order, it first
+// releases the held rows that sort after a new one, and then queues for them again.
+func (t *Turn) acquire(ctx context.Context, rows ...rowID) error {
 	all := slices.Clone(rows)
 	for _, h := range t.held {
 		all = append(all, h.rowID)
@@ -162,9 +163,9 @@ func (t *Turn) add(ctx context.Context, rows ...rowID) error {
 	for same < len(t.held) && t.held[same].rowID == all[same] {
 		same++
 	}
-	t.giveUp(same)
+	t.releaseFrom(same)
 	for _, row := range all[same:] {
-		end, err := t.turns.take(ctx, row)
+		end, err := t.turns.acquire(ctx, row)
 		if err != nil {
 			return err
 		}
@@ -173,20 +174,21 @@ func (t *Turn) add(ctx context.Context, rows ...rowID) error {
 	return nil
 }
 
-// lacks reports whether there are rows that the statement does not hold, and wants these.
-func (t *Turn) lacks(rows []rowID) bool {
+// wantMissing reports whether the statement lacks the turn on any of rows. If
+// so, the next Wait queues for those.
+func (t *Turn) wantMissing(rows []rowID) bool {
 	rows = slices.DeleteFunc(rows, func(r rowID) bool {
 		_, ok := slices.BinarySearchFunc(t.held, r, heldRow.compare)
 		return ok
 	})
 	if len(rows) > 0 {
-		t.wants(rows...)
+		t.setWanted(rows...)
 	}
 	return len(rows) > 0
 }
 
-// giveUp ends the turns but for the first n.
-func (t *Turn) giveUp(n int) {
+// releaseFrom releases all held rows except the first n.
+func (t *Turn) releaseFrom(n int) {
 	for _, h := range t.held[n:] {
 		h.end()
 	}

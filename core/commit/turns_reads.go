@@ -9,23 +9,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// A statement whose reads are validated could lose forever against a stream of writes. So after its
-// second conflict it takes a turn for the table and owner that it reads, and writers let it go
-// first. They only wait, and don't take the turn themselves, so they run side by side again as soon
-// as the reader is done.
+// A statement whose reads are validated could lose forever against a stream of writes.
+// So after its second conflict it takes a read turn: the head of a queue for the table
+// and owner that it reads. Writers wait for that queue, but leave it as soon as they
+// reach its head, so they run concurrently again once the reader is done.
 //
-// The turn is only a hint. Every wait for it is bounded, so that a user's slow statement can't
-// stall others, and it is given up before its holder waits for a row.
+// A read turn is not needed for correctness. Every wait for it is bounded, so that one user's
+// slow statement can't stall others, and its holder releases it before it queues for a row.
 
 const (
 	maxWriterYield = 250 * time.Millisecond
 	maxReaderWait  = 2 * time.Second
 )
 
-// readTurn is the state of a Turn for the rows that its statement reads.
+// readTurn is a statement's position in the queue for a table that it reads,
+// which writers yield to.
 type readTurn struct {
-	setbacks     int   // conflicts, and waits for other readers
-	wanted, held rowID // without a primary key; zero for none
+	setbacks     int   // number of failed validations and of waits for other readers
+	wanted, held rowID // a table and owner, with an empty pk; zero for none
 	end          func()
 }
 
@@ -43,14 +44,16 @@ func (t *Turn) noteSetback() {
 	t.read.setbacks++
 }
 
-// lostRead records that a condition on reads has failed.
+// lostRead records that a read of an owner's rows has failed its validation.
+// From the second setback on, the next Wait takes a read turn for them.
 func (t *Turn) lostRead(table ident.TableID, owner ident.UserID) {
 	if t.noteSetback(); t.read.setbacks > 1 {
 		t.read.wanted = rowID{table: table, user: owner}
 	}
 }
 
-// waitToRead waits for the turn that lostRead has asked for, and reports whether there is one.
+// waitToRead waits up to maxReaderWait for the read turn that lostRead has
+// requested, and reports whether one was requested.
 func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 	if t.read == nil {
 		return false, nil
@@ -62,13 +65,14 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 	t.read.release()
 	bounded, cancel := context.WithTimeout(ctx, maxReaderWait)
 	defer cancel()
-	if end, err := t.turns.take(bounded, wanted); err == nil { // otherwise it goes on without the turn
+	if end, err := t.turns.acquire(bounded, wanted); err == nil { // after a timeout, go on without it
 		t.read.held, t.read.end = wanted, end
 	}
 	return true, ctx.Err()
 }
 
-// yieldToReaders waits briefly for the statements that have a turn to read what writes change.
+// yieldToReaders waits up to maxWriterYield for the statements that hold a read
+// turn on the written tables.
 func (t *Turn) yieldToReaders(ctx context.Context, writes []writeset.Write) {
 	if t == nil || t.reads.isSlow() || t.read != nil && t.read.end != nil {
 		return
@@ -81,15 +85,15 @@ func (t *Turn) yieldToReaders(ctx context.Context, writes []writeset.Write) {
 	bounded, cancel := context.WithTimeout(ctx, maxWriterYield)
 	defer cancel()
 	for _, id := range queued {
-		end, err := t.turns.take(bounded, id)
+		end, err := t.turns.acquire(bounded, id)
 		if err != nil {
-			return // it has waited long enough
+			return // maxWriterYield has passed, or ctx has ended
 		}
 		end()
 	}
 }
 
-func (t *turns) queuedReads(writes []writeset.Write) (ids []rowID) {
+func (t *rowQueues) queuedReads(writes []writeset.Write) (ids []rowID) {
 	if t.busy.Load() == 0 {
 		return nil
 	}

@@ -6,7 +6,7 @@
 // one command on the owner's shard, and a row that goes leaves a note there, from which its content
 // is swept when no other row has it. What was begun and never ended is swept, too. So after a crash
 // at any point there is neither a row without content nor content that stays for ever. If the table
-// has HISTORY, the old versions of its rows keep their contents too; see package filehistory.
+// has HISTORY, the old versions of its rows keep their contents too; see labels.FileNote.
 //
 // What belongs to a shard is done on the node that leads it. Contents go from the node that has the
 // request to the storage and back, never through another one.

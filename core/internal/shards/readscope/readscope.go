@@ -1,6 +1,6 @@
 // Package readscope decides which unfinished cross-shard transactions a read has to wait for: those
-// that touch the owners whose rows it reads. core/apply/settled.go has the proof. The package reads
-// no store and starts no goroutines.
+// that touch the owners whose rows it reads. core/apply/consistent_view.go has the proof. The
+// package reads no store and starts no goroutines.
 package readscope
 
 import (

@@ -11,11 +11,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Rebase prepares a transaction whose statements read different states to be committed on v, which
-// must be at least as new as all of them.
+// Rebase prepares a transaction whose statements have read different snapshots
+// for a commit on v, which must be at least as new as all of them.
 func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) error {
 	for one := range tx.set.All() {
-		// Commit checks only the write, which may have seen a newer version than the lock.
+		// Commit drops the lock of a written row, so check here that both saw the same version.
 		if l, ok := tx.locks[lockKey{one.Table.ID, one.User, string(one.PK)}]; ok &&
 			l.Expect != one.Expect {
 			w.conflicts.Add(1)
@@ -46,7 +46,7 @@ func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) err
 
 // Shards returns the shards whose rows the commit of a transaction writes or checks.
 func (w *Writer) Shards(tx *Transaction) []ident.ShardID {
-	shards := slices.Collect(maps.Keys(tx.conditions))
+	shards := slices.Collect(maps.Keys(tx.extraWrites))
 	for one := range tx.set.All() {
 		shards = append(shards, one.Table.ShardIn(w.DB.Layout(), one.User))
 	}

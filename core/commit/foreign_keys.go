@@ -8,8 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// keyWrites returns the conditions of foreign keys and the changes of counters that go with those
-// of the writes that are on a shard.
+// keyWrites returns the foreign key conditions and the AUTO_INCREMENT counter
+// updates for the writes that belong to a shard.
 func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []command.Write {
 	var conditions constraints.Conditions
 	for i := range writes {
@@ -21,8 +21,8 @@ func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []comma
 	return conditions.Writes()
 }
 
-// checkSameKeys is checkSameRules for foreign keys, one of which may have been added since the
-// first write of a row.
+// checkSameKeys fails if a transaction writes a row again after its table, which has
+// foreign keys, was altered. The first write may have missed a new key; see checkSameRules.
 func (w *Writer) checkSameKeys(tx *Transaction, st *Statement) error {
 	cat := w.Catalog.Snapshot()
 	for one := range st.Planned.Writes.All() {
@@ -38,9 +38,9 @@ func (w *Writer) checkSameKeys(tx *Transaction, st *Statement) error {
 	return nil
 }
 
-// queuedParentsLocked appends the parent keys of a write that have a queue. Otherwise a stream of
-// new children could keep the deletion of their parent from ever succeeding.
-func (t *turns) queuedParentsLocked(rows []rowID, w *writeset.Write) []rowID {
+// queuedParentsLocked appends to rows the parent rows that w refers to and that have a queue.
+// Without waiting there, a stream of new child rows could starve the deletion of their parent.
+func (t *rowQueues) queuedParentsLocked(rows []rowID, w *writeset.Write) []rowID {
 	if w.Keys == nil {
 		return rows
 	}

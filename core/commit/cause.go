@@ -11,13 +11,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Flows and embedding columns need to know who made a change. The row can't say: its owner may be a
-// group, and a definer's procedure writes to other users' rows. So the record of the request names
-// that user, beside the depth. This is done only for the rows that may lead to a model call, and a
-// write without a request id then gets a record too. See docs/adr/0124-who-pays.md.
+// Flows and embedding columns need the user who made a change. The row's owner may be
+// someone else: a group, or a user to whose rows a SECURITY DEFINER procedure writes. So the
+// request record names that user. This is done only for rows that may lead to a model call,
+// and a write without a request id then gets a record too. See docs/adr/0124-who-pays.md.
 
-// cause is who has made the changes of a request. The writer lends their rights to tools. The payer
-// lends none, and so may also be the visitors, or the user at the start of a chain of flows.
+// cause names the users behind a request's changes. A model's tools run with the
+// rights of Writer. Payer is only charged for model calls, so it may also stand
+// for anonymous visitors, or be the user at the start of a chain of flows.
 type cause struct {
 	Writer ident.UserID `json:"writer,omitempty"`
 	Payer  ident.UserID `json:"payer,omitempty"`
@@ -26,21 +27,21 @@ type cause struct {
 // NoPayer is the payer of a change that no user has caused. No account can have this id.
 const NoPayer ident.UserID = "system"
 
-// PayerAt returns who caused the change that a shard has at seq, or NoPayer. It returns "" if that
-// was not recorded, or if the request is no longer remembered.
+// PayerAt returns the user who pays for the model calls that a shard's change at seq triggers,
+// or NoPayer. It returns "" if no payer was recorded, or if the request record has expired.
 func PayerAt(v *store.View, shard store.Partition, seq clock.Seq) (ident.UserID, error) {
 	o, err := recordedOrigin(v, shard, seq)
 	return cmp.Or(o.Payer, o.Writer), err // release 0.4 records only the writer
 }
 
-// WriterAt returns the user who made the change that a shard has at seq. It returns "" if no user
-// did, if no flow needed to know at the time, or if the request is no longer remembered.
+// WriterAt returns the user who made a shard's change at seq. It returns "" if no user
+// did, if no flow needed the writer at the time, or if the request record has expired.
 func WriterAt(v *store.View, shard store.Partition, seq clock.Seq) (ident.UserID, error) {
 	o, err := recordedOrigin(v, shard, seq)
 	return o.Writer, err
 }
 
-// anyNeeds reports whether needs, which may be nil, is true for the rows of any of the writes.
+// anyNeeds reports whether needs, which may be nil, is true for the table and owner of any write.
 func anyNeeds(writes *writeset.Set, needs func(*ddl.Table, ident.UserID) bool) bool {
 	if needs == nil {
 		return false
@@ -56,7 +57,7 @@ func anyNeeds(writes *writeset.Set, needs func(*ddl.Table, ident.UserID) bool) b
 	return false
 }
 
-// causeOf returns the part of a statement's cause that has to be recorded.
+// causeOf returns a statement's writer and payer, each only if a written table needs it recorded.
 func (w *Writer) causeOf(st *Statement) (c cause) {
 	if st.Writer != "" && anyNeeds(st.Planned.Writes, w.NeedsWriter) {
 		c.Writer = st.Writer
@@ -67,7 +68,8 @@ func (w *Writer) causeOf(st *Statement) (c cause) {
 	return c
 }
 
-// withCause returns a request whose record has a cause, unless that is empty. r may be nil.
+// withCause returns a copy of r that records c, or r itself if c is empty. If r
+// is nil, it creates a request with a random id.
 func (r *Request) withCause(c cause) *Request {
 	user := cmp.Or(c.Writer, c.Payer)
 	switch {
@@ -81,8 +83,8 @@ func (r *Request) withCause(c cause) *Request {
 	return &named
 }
 
-// noteCause adds a statement's cause to a transaction's. If the writers differ, it has none. If the
-// payers differ, its writer pays, or else nobody.
+// noteCause merges a statement's writer and payer into tx.cause. If the statements have different
+// writers, none is recorded. If they have different payers, the writer pays, or else NoPayer.
 func (w *Writer) noteCause(tx *Transaction, st *Statement) {
 	if writer := st.Writer; anyNeeds(st.Planned.Writes, w.NeedsWriter) {
 		if tx.writerNoted && tx.cause.Writer != writer {

@@ -18,20 +18,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Columns of type FILE hold ids of files that the owner of the row has. A file is not deleted while
-// a row refers to it. Whoever refers to a file writes a note about it, and whoever deletes one has
-// the note as a condition, so that of two at once the later one begins anew and sees the other.
-// Deleting a file that has no note yet changes none, so the first reference also has the file's row
-// as a condition.
+// A FILE column holds the id of a file that belongs to the row's owner, and a file can't be
+// deleted while a row refers to it. To make a concurrent reference and deletion conflict,
+// every new reference rewrites the file's reference note, and a deletion expects that note
+// to be unchanged. The loser is planned again and sees the winner. Deleting a file without a
+// note writes no note, so the first reference also expects the file's row to be unchanged.
 
-// NewFile is a file that a statement stores, whose content is there.
+// NewFile is a file that a statement commits with its rows. Its content is already stored.
 type NewFile struct {
 	ID     string
-	Sum    string           // of the content
-	Row    []writeset.Write // of the table of files
-	Beside []command.Write  // what core/files keeps of the content
+	Sum    string           // checksum of the content
+	Row    []writeset.Write // the insert into the files table
+	Beside []command.Write  // the records of the content, from core/files
 
-	held bool // a row refers to it
+	referenced bool // a row of the statement refers to the file
 }
 
 // storedContents identifies the contents of a statement's new files, which have one owner.
@@ -40,10 +40,10 @@ type storedContents struct {
 	Sums  []string     `json:"sha256"`
 }
 
-// contentsOf returns the contents of the files that rows refer to, or nil.
+// contentsOf returns the owner and checksums of those new files that a row refers to, or nil.
 func contentsOf(files []NewFile) (c *storedContents) {
 	for _, f := range files {
-		if !f.held {
+		if !f.referenced {
 			continue
 		}
 		if c == nil {
@@ -54,8 +54,8 @@ func contentsOf(files []NewFile) (c *storedContents) {
 	return c
 }
 
-// EarlierFiles returns the owner and the checksums of the files that an earlier copy of the request
-// stored. It returns no checksums unless the request is a repetition.
+// EarlierFiles returns the owner and the checksums of the files that the earlier attempt
+// of a retried request stored. It returns no checksums if the request is not a retry.
 func (a *Answer) EarlierFiles() (ident.UserID, []string) {
 	if a.files == nil {
 		return "", nil
@@ -63,8 +63,8 @@ func (a *Answer) EarlierFiles() (ident.UserID, []string) {
 	return a.files.Owner, a.files.Sums
 }
 
-// brings returns the new file with an id, nil for none.
-func (st *Statement) brings(id string) *NewFile {
+// findNewFile returns the file in st.Files with an id, or nil.
+func (st *Statement) findNewFile(id string) *NewFile {
 	for i := range st.Files {
 		if st.Files[i].ID == id {
 			return &st.Files[i]
@@ -73,13 +73,15 @@ func (st *Statement) brings(id string) *NewFile {
 	return nil
 }
 
-// store returns the writes that store the new files of a statement. It refuses one whose rows do
-// not refer to them.
-func (w *Writer) store(st *Statement) (rows []writeset.Write, all []command.Write, err error) {
+// newFileWrites returns the rows of st.Files in the files table, and all the command's writes
+// for those files. It fails if the statement writes rows, but none refers to one of the files.
+func (w *Writer) newFileWrites(st *Statement) (
+	rows []writeset.Write, all []command.Write, err error,
+) {
 	for i := range st.Files {
 		f := &st.Files[i]
 		switch {
-		case f.held:
+		case f.referenced:
 		case st.Planned.Writes == nil || st.Planned.Writes.Len() == 0:
 			continue
 		default:
@@ -87,7 +89,7 @@ func (w *Writer) store(st *Statement) (rows []writeset.Write, all []command.Writ
 				"FILE('name') can only be stored in a column of type FILE; nothing was written")
 		}
 		writes := system.Planned(f.Row)
-		if f.Row[0].Table.History > 0 { // otherwise an undo of the rows leaves the file
+		if f.Row[0].Table.History > 0 { // so that an UNDO of the rows removes the file too
 			f.Row[0].Origin, writes[0].Origin = st.Origin, st.Origin
 		}
 		if err := w.indexWrites(st.View, f.Row, writes); err != nil {
@@ -98,31 +100,32 @@ func (w *Writer) store(st *Statement) (rows []writeset.Write, all []command.Writ
 	return rows, all, nil
 }
 
-// HeldPrefix begins the names of these notes in catalog.KeptUploads.
+// HeldPrefix, followed by a file id, names the note in catalog.KeptUploads that
+// is written whenever a row begins to refer to that file.
 const HeldPrefix = "held "
 
-// refer refuses rows that refer to files which are not there, and returns the notes that go with
-// the others.
-func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set) (
+// referenceWrites returns the notes and conditions for the new values that a
+// statement puts into FILE columns. It fails if such a file does not exist.
+func (w *Writer) referenceWrites(ctx context.Context, st *Statement, pending *writeset.Set) (
 	notes []command.Write, err error,
 ) {
-	type held struct {
+	type fileKey struct {
 		namespace ident.NamespaceID
 		owner     ident.UserID
 		file      string
 	}
-	seen := make(map[held]bool)
+	seen := make(map[fileKey]bool)
 	for one := range st.Planned.Writes.All() {
 		if one.Op != row.Insert && one.Op != row.Update || !one.Table.Refers() {
 			continue
 		}
-		vals, err := w.written(one)
+		vals, err := w.newRow(one)
 		if err != nil {
 			return nil, err
 		}
 		var old []value.Value
 		if one.Op == row.Update {
-			if _, old, err = w.before(ctx, st, pending, one); err != nil {
+			if _, old, err = w.currentRow(ctx, st, pending, one); err != nil {
 				return nil, err
 			}
 		}
@@ -132,12 +135,12 @@ func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set
 			if !one.Table.Columns[c].Type.File || id.IsNull() || same {
 				continue
 			}
-			file := held{one.Table.Namespace, one.User, id.Str()}
+			file := fileKey{one.Table.Namespace, one.User, id.Str()}
 			if seen[file] {
 				continue
 			}
 			seen[file] = true
-			note, err := w.hold(st, pending, one, &one.Table.Columns[c], id)
+			note, err := w.referenceFile(st, pending, one, &one.Table.Columns[c], id)
 			if err != nil {
 				return nil, err
 			}
@@ -147,15 +150,16 @@ func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set
 	return notes, nil
 }
 
-// hold returns the note that a row refers to a file, which has to be there.
-func (w *Writer) hold(
+// referenceFile returns the writes that protect file id from a concurrent deletion,
+// when column c begins to refer to it. It fails if the row's owner has no such file.
+func (w *Writer) referenceFile(
 	st *Statement, pending *writeset.Set, one *writeset.Write, c *ddl.Column, id value.Value,
 ) ([]command.Write, error) {
-	v, kept := st.View, w.held(one.User)
-	if f := st.brings(id.Str()); f != nil && f.Row[0].User == one.User &&
+	v, fileNotes := st.View, w.fileNotesOf(one.User)
+	if f := st.findNewFile(id.Str()); f != nil && f.Row[0].User == one.User &&
 		f.Row[0].Table.Namespace == one.Table.Namespace {
-		f.held = true
-		put, err := kept.Put(HeldPrefix+id.Str(), struct{}{}, 0)
+		f.referenced = true
+		put, err := fileNotes.Put(HeldPrefix+id.Str(), struct{}{}, 0)
 		return system.Planned([]writeset.Write{put}), err
 	}
 	// The errors in this file quote no id, because the caller may lack SELECT on its source.
@@ -188,24 +192,24 @@ func (w *Writer) hold(
 	if !exists {
 		return nil, missing
 	}
-	seq, err := kept.Seq(w.DB, v, HeldPrefix+id.Str())
+	seq, err := fileNotes.Seq(w.DB, v, HeldPrefix+id.Str())
 	if err != nil {
 		return nil, err
 	}
-	put, err := kept.Put(HeldPrefix+id.Str(), struct{}{}, seq)
+	put, err := fileNotes.Put(HeldPrefix+id.Str(), struct{}{}, seq)
 	notes := system.Planned([]writeset.Write{put})
-	if seq == 0 && (own == nil || own.Op == 0) { // a write of the row has the same condition
+	if seq == 0 && (own == nil || own.Op == 0) { // a write of the file's row checks this itself
 		notes = append(notes, command.Write{Table: t.ID, Schema: t.Version, Op: command.Check,
 			User: one.User, PK: pk, Expect: rec.Seq})
 	}
 	return notes, err
 }
 
-func (w *Writer) held(owner ident.UserID) *catalog.Kept {
+func (w *Writer) fileNotesOf(owner ident.UserID) *catalog.Kept {
 	return catalog.KeptUploads.On(w.shardOf(owner)).Of(owner)
 }
 
-// lookup returns the write of a row in a set that may be nil.
+// lookup is set.Lookup for a set that may be nil.
 func lookup(set *writeset.Set, t *ddl.Table, owner ident.UserID, pk []byte) *writeset.Write {
 	if set == nil {
 		return nil
@@ -213,26 +217,27 @@ func lookup(set *writeset.Set, t *ddl.Table, owner ident.UserID, pk []byte) *wri
 	return set.Lookup(t.ID, owner, pk)
 }
 
-// unreferred refuses to delete a file to which a row refers. It returns what has to hold when
-// the file is deleted: that nobody has referred to it since.
-func (w *Writer) unreferred(ctx context.Context, st *Statement, pending *writeset.Set,
+// checkUnreferenced fails if a row refers to the file that is being deleted. Otherwise it returns
+// a write that deletes the file's reference note, and conflicts with any concurrent new reference.
+func (w *Writer) checkUnreferenced(ctx context.Context, st *Statement, pending *writeset.Set,
 	file *writeset.Write, id value.Value,
 ) ([]command.Write, error) {
-	kept := w.held(file.User)
-	seq, err := kept.Seq(w.DB, st.View, HeldPrefix+id.Str())
+	fileNotes := w.fileNotesOf(file.User)
+	seq, err := fileNotes.Seq(w.DB, st.View, HeldPrefix+id.Str())
 	if err != nil {
 		return nil, err
 	}
-	gone := system.Planned([]writeset.Write{kept.Delete(HeldPrefix+id.Str(), seq)})
-	if seq == 0 { // no stored row ever has
+	gone := system.Planned([]writeset.Write{fileNotes.Delete(HeldPrefix+id.Str(), seq)})
+	if seq == 0 { // no committed row has ever referred to the file
 		gone[0].Op = command.Check
 	}
 	for _, t := range w.Catalog.Snapshot().Tables(file.Table.Namespace) {
 		if !t.Refers() {
 			continue
 		}
-		// With a copy, the Statement of every other write stays on the stack.
-		r := referrers{Writer: w, st: new(*st), pending: pending, table: t, owner: file.User, file: id}
+		// Copy st, or else escape analysis would move every write's Statement to the heap.
+		r := referenceSearch{Writer: w, st: new(*st), pending: pending, table: t,
+			owner: file.User, file: id}
 		found, err := r.inPending()
 		if err == nil && !found && seq != 0 {
 			found, err = r.inStored(ctx)
@@ -248,9 +253,9 @@ func (w *Writer) unreferred(ctx context.Context, st *Statement, pending *writese
 	return gone, nil
 }
 
-// referrers searches an owner's rows of a table for one that refers to a file. Rows that the
-// statement itself changes count as it leaves them.
-type referrers struct {
+// referenceSearch searches an owner's rows of a table for one that refers to a file. It
+// sees the rows as they will be after the statement and the transaction's pending writes.
+type referenceSearch struct {
 	*Writer
 	st      *Statement
 	pending *writeset.Set
@@ -259,7 +264,7 @@ type referrers struct {
 	file    value.Value
 }
 
-func (r *referrers) inPending() (bool, error) {
+func (r *referenceSearch) inPending() (bool, error) {
 	for one := range r.pending.All() {
 		if one.Table.ID != r.table.ID || one.User != r.owner || one.Op == row.Delete {
 			continue
@@ -272,7 +277,7 @@ func (r *referrers) inPending() (bool, error) {
 	return false, nil
 }
 
-func (r *referrers) inStored(ctx context.Context) (found bool, err error) {
+func (r *referenceSearch) inStored(ctx context.Context) (found bool, err error) {
 	part, ok := r.st.View.Partition(r.table.Partition(r.shardOf(r.owner)))
 	if !ok {
 		return false, nil
@@ -292,7 +297,7 @@ func (r *referrers) inStored(ctx context.Context) (found bool, err error) {
 	return false, rows.Err()
 }
 
-func (r *referrers) refers(pk []byte, rec row.Record) (bool, error) {
+func (r *referenceSearch) refers(pk []byte, rec row.Record) (bool, error) {
 	switch own := r.st.Planned.Writes.Lookup(r.table.ID, r.owner, pk); {
 	case own == nil:
 	case own.Op == row.Delete:
@@ -300,7 +305,7 @@ func (r *referrers) refers(pk []byte, rec row.Record) (bool, error) {
 	case own.Op == row.Update:
 		rec = row.Record{Schema: own.Table.Version, Codec: own.Table.Codec, Payload: own.Payload}
 	}
-	vals, err := r.values(r.table, rec)
+	vals, err := r.decodeRow(r.table, rec)
 	if err != nil {
 		return false, err
 	}

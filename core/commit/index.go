@@ -15,14 +15,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// The entries that a write adds to indexes were made with its new row. Those
-// that it removes are of the stored row, which is read here once more: only now
-// is it known which definition of the table the write goes by. In v the row has
-// the seq that the write expects; if it has another one later, the write is
-// refused as a whole.
+// The planner computes the index entries of a write's new row. The entries to remove
+// are computed here, by reading the stored row again, because only now is the write's
+// schema version final. The view has the row at the seq that the write expects. If
+// the row changes before the command is applied, the whole command is refused.
 
-// indexWrites fills in what writes change in the indexes of their tables; cs
-// are the commands' writes in the same order.
+// indexWrites sets the index entries that each write adds and removes. cs[i] belongs to writes[i].
 func (w *Writer) indexWrites(v *store.View, writes []writeset.Write, cs []command.Write) error {
 	for i := range writes {
 		if err := w.indexWrite(v, &writes[i], &cs[i]); err != nil {
@@ -50,12 +48,12 @@ func (w *Writer) indexWrite(v *store.View, one *writeset.Write, c *command.Write
 			return err
 		}
 	}
-	c.Remove, c.Add = moved(one.Table, had, one.Entries)
+	c.Remove, c.Add = diffEntries(one.Table, had, one.Entries)
 	return nil
 }
 
-// storedEntries returns what the indexes hold of the stored row of a write. Of
-// a table that is gone they hold nothing: the write will be refused.
+// storedEntries returns the index entries of the row that a write replaces. It
+// returns none if the table was dropped, since the write will then be refused.
 func (w *Writer) storedEntries(v *store.View, one *writeset.Write) ([]row.Entry, error) {
 	_, vals, err := w.storedValues(v, one)
 	if vals == nil {
@@ -64,7 +62,7 @@ func (w *Writer) storedEntries(v *store.View, one *writeset.Write) ([]row.Entry,
 	return one.Table.Entries(vals)
 }
 
-// storedValues returns the partition of a write and its stored row, or nil if there is none.
+// storedValues returns a write's partition, and the row that it replaces, or nil if there is none.
 func (w *Writer) storedValues(v *store.View, one *writeset.Write) (
 	store.Partition, []value.Value, error,
 ) {
@@ -79,14 +77,14 @@ func (w *Writer) storedValues(v *store.View, one *writeset.Write) (
 	if rec.Cold && one.Old != nil {
 		rec = *one.Old
 	}
-	vals, err := w.values(one.Table, rec)
+	vals, err := w.decodeRow(one.Table, rec)
 	if err != nil {
 		return part, nil, ignoreDropped(err)
 	}
 	return part, vals, nil
 }
 
-// ignoreDropped returns nil for the error of a table that is gone, whose write will be refused.
+// ignoreDropped returns nil for TABLE_NOT_FOUND: the shard will refuse a write to a dropped table.
 func ignoreDropped(err error) error {
 	if fault.Is(err, fault.TableNotFound) {
 		return nil
@@ -94,33 +92,32 @@ func ignoreDropped(err error) error {
 	return err
 }
 
-// moved returns what of a row's entries has to be removed and added. An entry
-// that stays is neither, but in an index that is being built it may not be
-// there yet.
-func moved(t *ddl.Table, had, has []row.Entry) (remove, add []row.Entry) {
+// diffEntries returns the index entries to remove and add when a row's entries change from had
+// to has. An unchanged entry is added too if its index is still being built, and may lack it.
+func diffEntries(t *ddl.Table, had, has []row.Entry) (remove, add []row.Entry) {
 	for _, e := range had {
-		if !holds(has, e) {
+		if !containsEntry(has, e) {
 			remove = append(remove, e)
 		}
 	}
 	for _, e := range has {
 		x := t.IndexByID(e.Index)
-		if !holds(had, e) || x == nil || x.Building {
+		if !containsEntry(had, e) || x == nil || x.Building {
 			add = append(add, e)
 		}
 	}
 	return remove, add
 }
 
-func holds(list []row.Entry, e row.Entry) bool {
+func containsEntry(list []row.Entry, e row.Entry) bool {
 	return slices.ContainsFunc(list, func(o row.Entry) bool {
 		return o.Index == e.Index && o.Unique == e.Unique && bytes.Equal(o.Columns, e.Columns)
 	})
 }
 
-// refusal returns the error of a refused command, which names the index that it
-// would have broken.
-func (w *Writer) refusal(out apply.Outcome) error {
+// refusalError returns the client's error for a refused command. For a duplicate in a unique
+// index it names the index, and quotes the values only if every grantee may read the table.
+func (w *Writer) refusalError(out apply.Outcome) error {
 	if out.Violated == nil {
 		return out.Err
 	}

@@ -11,16 +11,17 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// Changes of the catalogue and of accounts take several commands, and are answered with a
-// message. It is recorded when all is done.
+// A change to the catalogue or to an account takes several commands, so its request can't be
+// recorded atomically with it. Its result, a message, is recorded after the last command.
 
-// Claim waits until no other copy of a change is at work here.
+// Claim waits until no other attempt with the same request id is running on
+// this node, and then blocks further attempts until release is called.
 func (w *Writer) Claim(ctx context.Context, request *Request) (release func(), err error) {
 	mine := make(chan struct{})
 	for {
-		other, taken := w.changing.LoadOrStore(request.id, mine)
+		other, taken := w.runningChanges.LoadOrStore(request.id, mine)
 		if !taken {
-			return func() { w.changing.Delete(request.id); close(mine) }, nil
+			return func() { w.runningChanges.Delete(request.id); close(mine) }, nil
 		}
 		select {
 		case <-other.(chan struct{}):
@@ -30,7 +31,7 @@ func (w *Writer) Claim(ctx context.Context, request *Request) (release func(), e
 	}
 }
 
-// RecallChange returns what a change was answered with. Nothing is known of a nil request.
+// RecallChange returns the message that RecordChange has saved for a request, which may be nil.
 func (w *Writer) RecallChange(request *Request) (message string, found bool, err error) {
 	if request == nil {
 		return "", false, nil
@@ -41,23 +42,23 @@ func (w *Writer) RecallChange(request *Request) (message string, found bool, err
 	}
 	v := w.DB.View()
 	defer v.Release()
-	out, found, err := apply.Recall(v, part, request.with(nil), w.Clock.Now())
+	out, found, err := apply.Recall(v, part, request.withResult(nil), w.Clock.Now())
 	if err == nil {
 		err = out.Err
 	}
 	return string(out.Result), found, err
 }
 
-// recordTimeout bounds the recording of a change that is done.
+// recordTimeout limits how long RecordChange waits for the log.
 const recordTimeout = time.Minute
 
-// RecordChange keeps what a change is answered with, also when ctx has ended.
+// RecordChange saves the result message of a completed change for retries, even if ctx has ended.
 func (w *Writer) RecordChange(ctx context.Context, request *Request, message string) error {
-	// The building of an index may have taken longer than a statement may.
+	// A change such as CREATE INDEX may have outlasted the statement's timeout.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	out, err := replica.Propose(ctx, w.Log, &command.Command{
-		Shard: ident.SystemShard, Clock: w.Clock.Now(), Request: request.with([]byte(message)),
+		Shard: ident.SystemShard, Clock: w.Clock.Now(), Request: request.withResult([]byte(message)),
 	})
 	if err == nil {
 		err = out.Err

@@ -40,7 +40,7 @@ func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Wr
 			ordinary = append(ordinary, entriesIn(x, one.Entries)...)
 		}
 	}
-	c.Remove, c.Add = moved(t, had, ordinary)
+	c.Remove, c.Add = diffEntries(t, had, ordinary)
 	w.Settler.CountWrite()
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Kind == ddl.FullTextIndex {
@@ -54,7 +54,7 @@ func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Wr
 	return nil
 }
 
-// entriesIn returns the entries of one index, which are adjacent.
+// entriesIn returns the part of all that belongs to index x. An index's entries must be adjacent.
 func entriesIn(x *ddl.Index, all []row.Entry) []row.Entry {
 	for len(all) > 0 && textblock.MainIndex(all[0].Index) != x.ID {
 		all = all[1:]
@@ -66,16 +66,16 @@ func entriesIn(x *ddl.Index, all []row.Entry) []row.Entry {
 	return all[:n:n]
 }
 
-// textChange returns what a write changes in a full-text index. stored.Values is nil if it has no
-// stored row.
+// textChange returns the entries that a write removes from and adds to a
+// full-text index. stored.Values is nil if the write replaces no row.
 func (w *Writer) textChange(x *ddl.Index, stored *fulltext.Row, one *writeset.Write) (
 	remove, add []row.Entry, err error,
 ) {
 	t, entries := one.Table, entriesIn(x, one.Entries)
 	if len(entries) == 1 && fulltext.IsPending(entries[0]) {
-		// The last statement kept or continued the text, but an earlier one of the transaction may
-		// have inserted or replaced it.
-		vals, err := w.values(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
+		// The planner deferred indexing because the last statement kept the text or appended to it. But
+		// an earlier statement of the transaction may have replaced it, so compare with the stored row.
+		vals, err := w.decodeRow(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
 		if err != nil {
 			return nil, nil, ignoreDropped(err)
 		}

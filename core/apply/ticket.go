@@ -8,41 +8,41 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A replicated log may deliver what was proposed twice: who proposes it again
-// after a timeout can't know that the first one is on its way. So each entry of such
-// a log has a ticket, and a shard remembers the last ones of each node.
+// A replicated log may contain an entry twice, because a node proposes it again after
+// a timeout while the first proposal may still commit. So each entry has a ticket,
+// and a shard remembers each node's latest tickets in order to skip duplicates.
 
-// Ticket names an entry of a log: the number that a run of a node gave to it. Runs of
-// a node go up, and so do the numbers of a run, from 1, for each shard by itself.
+// Ticket identifies a proposal to a replicated log. Run increases with each
+// start of the node. Number counts that run's proposals to one shard, from 1.
 type Ticket struct {
 	Node   ident.NodeID
 	Run    uint64
 	Number uint64
 }
 
-// Verdict is what Once says of a ticket.
+// Verdict is the result of [Machine.Once]: whether to apply a log entry.
 type Verdict uint8
 
 // The verdicts.
 const (
 	First  Verdict = iota // apply the entry
 	Again                 // it was applied before: skip it
-	Behind                // too late to tell: skip it, and tell who waits that it was not applied
+	Behind                // too old to check for a duplicate: skip it
 )
 
-// ticketWindow is how far behind the highest number of its run an entry is still
-// recognised. A node has far fewer on their way to one shard.
+// ticketWindow is the number of a node's latest tickets that a shard remembers.
+// A node has far fewer proposals in flight to one shard.
 const ticketWindow = 1024
 
-// window is what a shard remembers of a node's entries.
+// window is a sliding bitmap of the ticket numbers from one node that a shard has applied.
 type window struct {
 	run, highest uint64
-	seen         [ticketWindow / 64]uint64 // bits, by number modulo ticketWindow
-	dirty        bool                      // not in a batch yet
+	seen         [ticketWindow / 64]uint64 // one bit for each number, modulo ticketWindow
+	dirty        bool                      // changed since the last Seal
 }
 
-// take notes a number of a run.
-func (w *window) take(run, number uint64) Verdict {
+// record marks a ticket as applied and returns First, unless it is a duplicate or too old.
+func (w *window) record(run, number uint64) Verdict {
 	if run < w.run || run == w.run && number+ticketWindow <= w.highest {
 		return Behind
 	}
@@ -63,10 +63,9 @@ func (w *window) take(run, number uint64) Verdict {
 
 func (w *window) clear(n uint64) { w.seen[n%ticketWindow/64] &^= 1 << (n % 64) }
 
-// Once notes that an entry of a shard's log is applied in the open batch, and tells
-// whether it is to be. It is called before the entry's commands are applied, for
-// every entry that has a ticket and in the order of the log. An entry of an earlier
-// run comes from a process that is gone, and nobody waits for it.
+// Once reports whether a log entry should be applied, and records its ticket for the next
+// Seal. Call it for every entry that has a ticket, in log order, before applying its commands.
+// An entry from an earlier run is skipped: its process has ended, so nobody waits for it.
 func (m *Machine) Once(id ident.ShardID, t Ticket) (Verdict, error) {
 	s, err := m.shard(id)
 	if err != nil {
@@ -77,7 +76,7 @@ func (m *Machine) Once(id ident.ShardID, t Ticket) (Verdict, error) {
 		w = new(window)
 		s.windows[t.Node] = w
 	}
-	verdict := w.take(t.Run, t.Number)
+	verdict := w.record(t.Run, t.Number)
 	s.dirty = s.dirty || verdict == First
 	return verdict, nil
 }
@@ -87,7 +86,7 @@ const (
 	windowSize   = 1 + 8 + 8 + ticketWindow/8
 )
 
-// sealWindows adds to b which entries its commands came from.
+// sealWindows writes the ticket windows that have changed to b.
 func (s *shard) sealWindows(b *store.Batch) {
 	for node, w := range s.windows {
 		if !w.dirty {
@@ -106,7 +105,7 @@ func (s *shard) sealWindows(b *store.Batch) {
 
 func (s *shard) loadWindows(v *store.View) error {
 	s.windows = make(map[ident.NodeID]*window)
-	return each(v, s.part, keyWindow, func(key, val []byte) error {
+	return scanPrefix(v, s.part, keyWindow, func(key, val []byte) error {
 		if len(key) != 3 || len(val) != windowSize || val[0] != windowFormat {
 			return fault.New(fault.Corruption,
 				"the record of a node's applied entries is damaged or has a newer format")

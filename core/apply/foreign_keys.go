@@ -12,9 +12,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// A command.Refer is checked against the state that its command leaves: the store, overlaid with
-// the open batch and then with the command's own writes. A scan of the store sees neither overlay,
-// and replicas end their batches at different commands, so both are searched separately.
+// A foreign key condition (command.Refer) is checked against the state after its
+// command: the store, overlaid with the open batch and then with the command's
+// own writes. A scan of the store sees neither overlay, and replicas end their
+// batches at different commands, so both overlays are searched separately.
 //
 // The check runs when a command is admitted, and not again when an intent is resolved. An intent
 // locks the parent's key instead, and every command that could break the condition touches it.
@@ -28,10 +29,10 @@ var (
 		"a command has a malformed condition of a foreign key, a counter or a read")}
 )
 
-// checkKeys refuses a command that would leave an orphan, that reserves used counter values, or
-// whose command.Unread does not hold.
+// checkKeys refuses a command that would violate a foreign key, that reserves
+// AUTO_INCREMENT values which are taken, or whose read marks conflict (see read_marks.go).
 //
-// REQUIRES: meet has accepted the command, so the tables of its writes exist.
+// REQUIRES: checkWrites has accepted the command, so the tables of its writes exist.
 func (s *shard) checkKeys(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, err error,
 ) {
@@ -65,11 +66,11 @@ func (s *shard) checkReference(after *keyOverlay, w *command.Write) (Outcome, er
 	}
 	child, former := s.tables[ref.Child], s.tables[ref.Former]
 	switch {
-	case child == nil: // it is being created, and has no rows
+	case child == nil: // the child table is being created, and has no rows
 		return Outcome{}, nil
 	case child.fence.Dropped, ref.ChildSchema < child.fence.Min,
 		former != nil && !former.fence.Dropped:
-		return replan, nil
+		return staleSchema, nil
 	}
 	found, err := after.has(s.tables[w.Table], ref.ParentIndex, storeKey(ref.ParentIndex, w))
 	if err != nil || found {
@@ -81,7 +82,8 @@ func (s *shard) checkReference(after *keyOverlay, w *command.Write) (Outcome, er
 	return Outcome{}, err
 }
 
-// storeKey returns the key of a Refer among its user's rows, or entries of an index.
+// storeKey returns the store key for the value in a Refer: a row's key if index
+// is 0, and otherwise the key, or key prefix, of that index's entries.
 func storeKey(index ident.IndexID, w *command.Write) []byte {
 	if index == 0 {
 		return row.Key(w.User, w.PK)
@@ -89,10 +91,10 @@ func storeKey(index ident.IndexID, w *command.Write) []byte {
 	return row.Entry{Index: index, Unique: true, Columns: w.PK}.Key(w.User, nil)
 }
 
-// parentHolder returns the lock for the parent's key in a Refer.
-func parentHolder(w *command.Write) holder {
+// parentLockKey returns the key that a Refer locks: the referenced key in the parent table.
+func parentLockKey(w *command.Write) tableKey {
 	ref, _ := command.ParseReference(w.Payload) // checkReference refuses a malformed one
-	return holder{w.Table, string(storeKey(ref.ParentIndex, w))}
+	return tableKey{w.Table, string(storeKey(ref.ParentIndex, w))}
 }
 
 func (s *shard) checkRaise(b *store.Batch, v *store.View, w *command.Write) (Outcome, error) {
@@ -110,7 +112,7 @@ func (s *shard) checkRaise(b *store.Batch, v *store.View, w *command.Write) (Out
 	return Outcome{}, err
 }
 
-// raiseCounters stages the counters of an admitted command.
+// raiseCounters stages the AUTO_INCREMENT counter updates of an admitted command.
 func (s *shard) raiseCounters(b *store.Batch, v *store.View, writes []command.Write) error {
 	for i := range writes {
 		if w := &writes[i]; w.Op == command.Count {
@@ -123,38 +125,40 @@ func (s *shard) raiseCounters(b *store.Batch, v *store.View, writes []command.Wr
 	return nil
 }
 
-// keyOverlay tells which rows and index entries exist after a command that is not staged yet.
+// keyOverlay looks up rows and index entries as they will be after a command
+// that is not staged yet.
 type keyOverlay struct {
 	batch *store.Batch
 	view  *store.View
-	own   map[holder]bool // whether each key that the command changes exists afterwards
-	// unstored has for each table the sorted keys that the batch or the command writes.
+	own   map[tableKey]bool // whether each key that the command changes exists afterwards
+	// unstored caches, for each table, the sorted keys that the batch or the command writes.
 	unstored map[ident.TableID][][]byte
 }
 
 func newKeyOverlay(b *store.Batch, v *store.View, writes []command.Write) *keyOverlay {
-	o := &keyOverlay{batch: b, view: v, own: make(map[holder]bool)}
+	o := &keyOverlay{batch: b, view: v, own: make(map[tableKey]bool)}
 	for i := range writes {
 		w := &writes[i]
 		if command.ChangesRow(w.Op) {
-			o.own[rowHolder(w.Table, w.User, w.PK)] = w.Op != row.Delete
+			o.own[rowKey(w.Table, w.User, w.PK)] = w.Op != row.Delete
 		}
 		for _, e := range w.Remove {
-			o.own[holder{w.Table, string(e.Key(w.User, w.PK))}] = false
+			o.own[tableKey{w.Table, string(e.Key(w.User, w.PK))}] = false
 		}
 	}
-	for i := range writes { // an entry that one row gives up may go to another
+	for i := range writes { // additions last: an entry may move from one row to another
 		w := &writes[i]
 		for _, e := range w.Add {
-			o.own[holder{w.Table, string(e.Key(w.User, w.PK))}] = true
+			o.own[tableKey{w.Table, string(e.Key(w.User, w.PK))}] = true
 		}
 	}
 	return o
 }
 
-// has reports whether there is a live row, or for an index other than 0 an entry, under a key.
+// has reports whether a key will exist after the command. It is a row's key if
+// index is 0, and otherwise that of an index entry.
 func (o *keyOverlay) has(t *tableState, index ident.IndexID, key []byte) (bool, error) {
-	if exists, changed := o.own[holder{t.fence.Table, string(key)}]; changed {
+	if exists, changed := o.own[tableKey{t.fence.Table, string(key)}]; changed {
 		return exists, nil
 	}
 	val, found, err := o.batch.Get(o.view, t.table.Part, key)
@@ -165,7 +169,8 @@ func (o *keyOverlay) has(t *tableState, index ident.IndexID, key []byte) (bool, 
 	return !rec.Deleted, err
 }
 
-// hasPrefix is has for any key that starts with prefix.
+// hasPrefix reports whether a row or index entry that starts with prefix will
+// exist after the command.
 func (o *keyOverlay) hasPrefix(t *tableState, index ident.IndexID, prefix []byte) (
 	found bool, err error,
 ) {
