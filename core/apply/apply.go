@@ -248,13 +248,13 @@ func (s *shard) changeRows(
 ) ([]live.Change, error) {
 	lasts := lastOfRows(c.Writes)
 	n := len(c.Writes)
-	for n > 0 && !changes(c.Writes[n-1].Op) { // conditions come last
+	for n > 0 && !command.ChangesRow(c.Writes[n-1].Op) { // conditions come last
 		n--
 	}
 	list := make([]live.Change, 0, n)
 	for i := range c.Writes {
 		w := &c.Writes[i]
-		if !changes(w.Op) {
+		if !command.ChangesRow(w.Op) {
 			continue
 		}
 		seq := first + clock.Seq(len(list))
@@ -273,9 +273,6 @@ func (s *shard) changeRows(
 	}
 	return list, nil
 }
-
-// changes reports whether an operation changes its row.
-func changes(op row.Op) bool { return command.ChangesRow(op) }
 
 // nextSeq returns the first seq that a command will get. Its time also decides
 // which rows have expired, so that all replicas agree.
@@ -296,7 +293,7 @@ func lastOfRows(writes []command.Write) []bool {
 	seen := make(map[rows]bool)
 	for i := len(writes) - 1; i >= 0; i-- {
 		w := &writes[i]
-		if k := (rows{w.Table, w.User}); changes(w.Op) && !seen[k] {
+		if k := (rows{w.Table, w.User}); command.ChangesRow(w.Op) && !seen[k] {
 			seen[k], lasts[i] = true, true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 func (a *admission) useColdPayload(i int, w *command.Write) Outcome {
 	present := a.present[i]
 	switch {
-	case present == nil || !present.Cold || !changes(w.Op):
+	case present == nil || !present.Cold || !command.ChangesRow(w.Op):
 		return Outcome{}
 	case w.Old == nil || w.Op == row.Append:
 		return needsColdRow

@@ -134,7 +134,7 @@ func (s *shard) trackTTLEntries(b *store.Batch, v *store.View, writes []command.
 	for i := range writes {
 		w, rec := &writes[i], present[i]
 		t := s.tables[w.Table]
-		if !changes(w.Op) && (w.Op != command.Fill || rec == nil) || t.fence.TTL == 0 {
+		if !command.ChangesRow(w.Op) && (w.Op != command.Fill || rec == nil) || t.fence.TTL == 0 {
 			continue
 		}
 		if list == nil {

@@ -175,7 +175,8 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 	for _, c := range r.intents {
 		for i := range c.Writes {
 			other := &c.Writes[i]
-			if other.Table != w.Table || !changes(other.Op) || other.User != w.User && !read.AnyOwner {
+			if other.Table != w.Table || !command.ChangesRow(other.Op) ||
+				other.User != w.User && !read.AnyOwner {
 				continue
 			}
 			if changed[string(other.PK)] = struct{}{}; addsEntryTo(cover, other) {

@@ -24,36 +24,13 @@ const expireAtOnce = 4
 func (s *shard) findRepeat(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
-	if out, done, err = s.repeatRecent(b, v, c); done || err != nil || !c.Request.Numbered {
-		return out, done, err
+	get := func(key []byte) ([]byte, bool, error) { return b.Get(v, s.part, key) }
+	if s.senders.mayHave(filterKeyOf(c.Request.ID)) {
+		if out, done, err = recallRecent(get, c.Request, max(c.Clock, s.last)); done || err != nil {
+			return out, done, err
+		}
 	}
-	return recallNumbered(func(key []byte) ([]byte, bool, error) {
-		return b.Get(v, s.part, key)
-	}, c.Request)
-}
-
-// repeatRecent is the part of findRepeat that checks the request records of the last day.
-func (s *shard) repeatRecent(b *store.Batch, v *store.View, c *command.Command) (
-	out Outcome, done bool, err error,
-) {
-	if !s.senders.mayHave(filterKeyOf(c.Request.ID)) {
-		return Outcome{}, false, nil
-	}
-	val, found, err := b.Get(v, s.part, requestKey(c.Request.ID))
-	if err != nil || !found {
-		return Outcome{}, false, err
-	}
-	r, err := parseRequest(val)
-	if err != nil {
-		return Outcome{}, false, err
-	}
-	if r.expired(max(c.Clock, s.last)) {
-		return Outcome{}, false, nil
-	}
-	if r.hash != c.Request.Hash {
-		return Outcome{Err: errOtherStatement}, true, nil
-	}
-	return Outcome{Seq: r.seq, Repeat: true, Result: r.result}, true, nil
+	return recallNumbered(get, c.Request)
 }
 
 var errOtherStatement = fault.New(fault.InvalidParameter,
@@ -107,17 +84,19 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
-	if out, found, err = recallRecent(v, p, r, now); found || err != nil || !r.Numbered {
+	get := func(key []byte) ([]byte, bool, error) { return v.Get(p, key) }
+	if out, found, err = recallRecent(get, r, now); found || err != nil {
 		return out, found, err
 	}
-	return recallNumbered(func(key []byte) ([]byte, bool, error) { return v.Get(p, key) }, r)
+	return recallNumbered(get, r)
 }
 
-// recallRecent is the part of Recall that checks the request records of the last day.
-func recallRecent(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
+// recallRecent looks for a request among the records of the last day. get reads
+// a key of the shard's own partition.
+func recallRecent(get func(key []byte) ([]byte, bool, error), r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
-	val, found, err := v.Get(p, requestKey(r.ID))
+	val, found, err := get(requestKey(r.ID))
 	if err != nil || !found {
 		return Outcome{}, false, err
 	}

@@ -66,10 +66,10 @@ func (w *Writer) fileWrites(ctx context.Context, st *Statement, pending *writese
 			notes = append(notes, held...)
 		}
 		note, err := w.releasedContent(one, old)
-		if note == (Loose{}) || err != nil {
-			if err != nil {
-				return nil, err
-			}
+		if err != nil {
+			return nil, err
+		}
+		if note == (Loose{}) {
 			continue
 		}
 		// The row's seq would not make the name unique: a restored copy of the row has the same.

@@ -70,7 +70,7 @@ func (w *Writer) checkRestoredAuthor(st *Statement, one *writeset.Write, role id
 		return nil
 	}
 	t := one.Table
-	vals, err := w.decodeRow(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
+	vals, err := w.newRow(one)
 	if err != nil || vals[t.AuthorColumn()] == value.NewText(string(st.User)) {
 		return err
 	}

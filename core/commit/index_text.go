@@ -75,7 +75,7 @@ func (w *Writer) textChange(x *ddl.Index, stored *fulltext.Row, one *writeset.Wr
 	if len(entries) == 1 && fulltext.IsPending(entries[0]) {
 		// The planner deferred indexing because the last statement kept the text or appended to it. But
 		// an earlier statement of the transaction may have replaced it, so compare with the stored row.
-		vals, err := w.decodeRow(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
+		vals, err := w.newRow(one)
 		if err != nil {
 			return nil, nil, ignoreDropped(err)
 		}
