@@ -314,7 +314,7 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 		return nil, staleSchema, nil
 	}
 	if w.Op == command.Refer || w.Op == command.Count || w.Op == command.Unchanged {
-		return nil, Outcome{}, nil // see checkKeys and checkReads
+		return nil, Outcome{}, nil // checked later, by checkKeys and checkReads
 	}
 	if w.Op == row.Insert && w.Expect == 0 {
 		if none, err := s.isAboveMaxKey(v, t, w); none || err != nil {

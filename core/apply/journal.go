@@ -244,11 +244,12 @@ func (m *Machine) Journal(id ident.ShardID) (Journal, error) {
 
 // JournalPage lists the tables and owners that changed in a shard after a cursor, up to Next.
 type JournalPage struct {
-	// Changed lists the parts that have changes in the page's range. table.Table.Changes reads them.
+	// Changed lists the tables and owners with changes in this page. table.Table.Changes reads them.
 	Changed []Part
-	// Expired lists the parts of tables with a TTL whose changes may have expired before this read.
+	// Expired lists the owners in tables with a TTL whose changes may have expired before this read.
 	Expired []Part
-	// Erased lists the parts that were erased, possibly before the cursor. They may have new rows.
+	// Erased lists the tables and owners that were erased, possibly before the
+	// cursor. They may have new rows.
 	Erased []Part
 	// Fenced lists the tables that were created, altered, truncated or dropped,
 	// possibly before the cursor.

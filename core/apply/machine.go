@@ -33,7 +33,7 @@ type Outcome struct {
 	Locked  bool          // refused: a prepared transaction or a split blocks it; retry soon
 	Refused int           // index in Command.Writes of the write that caused Err, or 0
 	Seq     clock.Seq     // of the last row written; for a Repeat, by the original command
-	Repeat  bool          // not applied, because an earlier attempt of its request was
+	Repeat  bool          // skipped: an earlier attempt of the same request was applied
 	Result  []byte        // for a Repeat, the result that the original command saved
 	Changes []live.Change // the changed rows in order, for live queries
 	Trim    Trimmed       // progress of a Trim or Erase command
@@ -68,7 +68,7 @@ type Trimmed struct {
 // Machine holds the state of all shards of one store.
 type Machine struct {
 	db         *store.DB
-	shards     atomic.Pointer[[]*shard] // by ShardID; see grow
+	shards     atomic.Pointer[[]*shard] // indexed by ShardID; grow replaces the slice
 	maxVersion command.Version          // the newest command format that this build can apply
 	barrier    atomic.Uint32
 	standalone bool // a single server, not a node of a cluster
@@ -87,7 +87,7 @@ type shard struct {
 	windows map[ident.NodeID]*window
 	intents map[command.Tx]*intent
 	locks   locks                       // the keys that the intents have locked
-	deps    map[ident.ShardID]clock.Seq // see txSummary
+	deps    map[ident.ShardID]clock.Seq // highest seq of a prepare on each other shard; see txSummary
 	maxKeys maxKeys
 	journal journal
 	split   shardSplit

@@ -48,7 +48,7 @@ type readValidator struct {
 
 	staged   map[keyspace.Name][][]byte // cache for stagedKeys
 	examined int
-	extra    int // keys that large conditions have added to maxValidatedKeys
+	extra    int // how far large conditions have raised the limit on examined
 }
 
 // checkReads refuses a command whose reads are out of date.

@@ -190,7 +190,6 @@ func (s *senders) addHash(hash uint64) {
 	}
 }
 
-// add adds a request id to the filter.
 func (s *senders) add(id string) {
 	k := filterKeyOf(id)
 	s.addHash(k.record)

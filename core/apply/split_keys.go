@@ -29,7 +29,7 @@ func Inherits(key []byte, moves func(ident.UserID) bool) bool {
 	return len(key) > 0 && strings.IndexByte(inherited, key[0]) >= 0
 }
 
-// Fences returns the fences of the shard whose own partition is p.
+// Fences returns a shard's fences, one for each table it has had. p is the shard's own partition.
 func Fences(v *store.View, p store.Partition) (list []command.Fence, err error) {
 	err = scanPrefix(v, p, keyFence, func(_, val []byte) error {
 		f, err := parseFence(val)

@@ -110,7 +110,6 @@ func encodeResult(planned *result.Result, shard ident.ShardID, writes int, from 
 	return b, nil
 }
 
-// firstRow returns a result with only the first row of its RETURNING clause.
 func firstRow(planned *result.Result) *result.Result {
 	first := *planned.Returned
 	first.Rows = first.Rows[:min(len(first.Rows), 1)]

@@ -250,9 +250,8 @@ func (w *Writer) propose(
 	return cs[i], outs[i], nil
 }
 
-// statementOutcome translates the outcome of a command into that of its
-// statement. The first entries of c.Writes are the statement's rows, writes is
-// their number, and the rest are conditions and notes.
+// statementOutcome translates the outcome of a command into that of its statement. c.Writes begins
+// with the statement's rows, whose number is writes; the rest are conditions and bookkeeping.
 func (w *Writer) statementOutcome(
 	st *Statement, c *command.Command, writes int, out apply.Outcome,
 ) (Outcome, Answer, error) {

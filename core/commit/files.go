@@ -29,9 +29,9 @@ type Loose struct {
 // LoosePrefix begins the names of Loose notes in catalog.KeptUploads.
 const LoosePrefix = "loose "
 
-// fileWrites validates a statement's references to files and its changes to
-// files tables, and returns the notes to commit with it. pending holds the
-// earlier writes of its transaction, or is nil.
+// fileWrites validates a statement's references to files and its changes to files
+// tables, and returns the bookkeeping writes to commit with it, such as Loose notes
+// for the sweep. pending holds the earlier writes of its transaction, or is nil.
 func (w *Writer) fileWrites(ctx context.Context, st *Statement, pending *writeset.Set) (
 	notes []command.Write, err error,
 ) {
@@ -151,8 +151,8 @@ func (w *Writer) shardOf(owner ident.UserID) ident.ShardID {
 	return w.DB.Layout().Of(owner)
 }
 
-// addExtraWrite adds a condition or a note to the transaction's command for a
-// shard. It replaces an earlier one with the same key.
+// addExtraWrite adds a condition or a system table write to the transaction's
+// command for a shard. It replaces an earlier one with the same key.
 func (tx *Transaction) addExtraWrite(shard ident.ShardID, one command.Write) {
 	if tx.extraWrites == nil {
 		tx.extraWrites = make(map[ident.ShardID]map[lockKey]command.Write)

@@ -63,7 +63,6 @@ func (a *Answer) EarlierFiles() (ident.UserID, []string) {
 	return a.files.Owner, a.files.Sums
 }
 
-// findNewFile returns the file in st.Files with an id, or nil.
 func (st *Statement) findNewFile(id string) *NewFile {
 	for i := range st.Files {
 		if st.Files[i].ID == id {
@@ -209,7 +208,6 @@ func (w *Writer) fileNotesOf(owner ident.UserID) *catalog.Kept {
 	return catalog.KeptUploads.On(w.shardOf(owner)).Of(owner)
 }
 
-// lookup is set.Lookup for a set that may be nil.
 func lookup(set *writeset.Set, t *ddl.Table, owner ident.UserID, pk []byte) *writeset.Write {
 	if set == nil {
 		return nil

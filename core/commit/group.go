@@ -116,7 +116,7 @@ func (w *Writer) currentRow(
 	}
 	part, ok := st.View.Partition(t.Partition(t.ShardIn(st.View.Layout(), one.User)))
 	if !ok {
-		return 0, nil, nil // the write will be refused
+		return 0, nil, nil // the table was dropped, so the shard will refuse the write
 	}
 	rows := table.Table{Part: part, Cold: w.cold(st.View)}
 	rec, found, err := rows.Get(ctx, st.View, one.User, one.PK)

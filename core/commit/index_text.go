@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// indexWithText is indexWrite for a table with a full-text index.
+// indexWithText sets a write's index entries, like indexWrite, for a table with a full-text index.
 func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Write) (err error) {
 	t := one.Table
 	if one.Op == row.Append {

@@ -257,7 +257,7 @@ func (w *Writer) indexGrowth(v *store.View, one *writeset.Write) (int64, error) 
 	}
 	part, ok := v.Partition(one.Table.Partition(w.shardOf(one.User)))
 	if !ok {
-		return 0, nil // the write will be refused
+		return 0, nil // the table was dropped, so the shard will refuse the write
 	}
 	c := command.Write{Op: one.Op, User: one.User, PK: one.PK}
 	if err := w.indexWrite(v, one, &c); err != nil {
@@ -280,7 +280,7 @@ func recentBytes(one *writeset.Write) (size int64) {
 func (w *Writer) currentSize(v *store.View, one *writeset.Write) (int64, error) {
 	part, ok := v.Partition(one.Table.Partition(w.shardOf(one.User)))
 	if !ok {
-		return 0, nil // the write will be refused
+		return 0, nil // the table was dropped, so the shard will refuse the write
 	}
 	rec, found, err := table.Table{Part: part}.Peek(v, one.User, one.PK)
 	if err != nil || !found || rec.Deleted {

@@ -121,7 +121,7 @@ func (w *Writer) prepareShard(ctx context.Context, v *store.View, r *readset.Rea
 func (w *Writer) ensureSystemTable(
 	ctx context.Context, v *store.View, shard ident.ShardID, k *catalog.Kept,
 ) error {
-	if remoteshard.InView(v, shard) { // Tell would check only this node's partitions
+	if remoteshard.InView(v, shard) { // Tell can't see that a remote shard has the table
 		part, err := w.Machine.Partition(shard)
 		if err != nil {
 			return err

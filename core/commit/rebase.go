@@ -27,9 +27,9 @@ func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) err
 		}
 		part, ok := v.Partition(one.Table.Partition(one.Table.ShardIn(w.DB.Layout(), one.User)))
 		if !ok {
-			continue // the write will be refused
+			continue // the table was dropped, so the shard will refuse the write
 		}
-		// If the row was flushed since it was read, v lacks its old values.
+		// If the row was flushed since it was read, the command must carry its old values.
 		rows := table.Table{Part: part, Cold: w.cold(v)}
 		rec, found, err := rows.Peek(v, one.User, one.PK)
 		if err == nil && found && rec.Cold {

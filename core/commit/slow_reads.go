@@ -167,8 +167,8 @@ func (t *Turn) endProposal(took time.Duration) {
 	}
 }
 
-// lockReads takes the read locks for a statement, and reports whether it is slow and has no
-// rival, so that the reads in own need no validation. The reads in others are always validated.
+// lockReads locks the tables that a statement has read. The reads in own may skip validation if
+// it is slow and no commit has read its target tables meanwhile. Those in others never skip it.
 func (t *Turn) lockReads(
 	ctx context.Context, own []*readset.Read, others *readset.Set, writes []writeset.Write,
 ) (skipsValidation bool, err error) {
@@ -199,8 +199,8 @@ func tablesOf(writes []writeset.Write) (keys []locktable.Key) {
 	return keys
 }
 
-// markReads adds a command.MarkRead for each read on a shard that cs write, so
-// that slow statements on other nodes detect this commit as a rival.
+// markReads adds a command.MarkRead for each read on a shard that cs write. A slow statement
+// on another node that writes those tables then can't skip the validation of its own reads.
 func (w *Writer) markReads(cs []*command.Command, reads []*readset.Read) {
 	if !w.InCluster {
 		return

@@ -378,7 +378,7 @@ func (w *Writer) attachOldRow(
 	}
 	t, ok := w.Catalog.Snapshot().TableByID(one.Table)
 	if !ok {
-		return nil // the write will be refused
+		return nil // the table was dropped, so the shard will refuse the write
 	}
 	part, ok := v.Partition(t.Partition(c.Shard))
 	if !ok {

@@ -187,7 +187,6 @@ func (t *Turn) wantMissing(rows []rowID) bool {
 	return len(rows) > 0
 }
 
-// releaseFrom releases all held rows except the first n.
 func (t *Turn) releaseFrom(n int) {
 	for _, h := range t.held[n:] {
 		h.end()

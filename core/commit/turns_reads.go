@@ -44,8 +44,8 @@ func (t *Turn) noteSetback() {
 	t.read.setbacks++
 }
 
-// lostRead records that a read of an owner's rows has failed its validation.
-// From the second setback on, the next Wait takes a read turn for them.
+// lostRead records that a read of an owner's rows has failed its validation. If the statement
+// has failed or yielded before, the next Wait makes writers of those rows yield to it.
 func (t *Turn) lostRead(table ident.TableID, owner ident.UserID) {
 	if t.noteSetback(); t.read.setbacks > 1 {
 		t.read.wanted = rowID{table: table, user: owner}
