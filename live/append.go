@@ -23,19 +23,19 @@ import (
 // and the row can be told by the key that is shown. old and now are the
 // projected rows.
 func (e *Event) setAppend(q *predicate.Query, im *images, old, now []value.Value) bool {
-	text := runText(q.Table, *im.new, im.after)
-	i := extended(q.Columns, old, now, text, im.seq)
+	text := appendedText(q.Table, *im.new, im.after)
+	i := appendedColumn(q.Columns, old, now, text, im.seq)
 	if i < 0 || !showsKey(q, im.after, now) {
 		return false
 	}
-	e.Append = appendTo(&q.Columns[i], old[i], now[i])
+	e.Append = newAppend(&q.Columns[i], old[i], now[i])
 	e.setKey(q, im.after, now)
 	return true
 }
 
-// runText returns the text that the last change of a row appended to, NULL when
+// appendedText returns the text that the last change of a row appended to, NULL when
 // that was another change. vals is the row as queries over t read it.
-func runText(t *ddl.Table, r row.Record, vals []value.Value) value.Value {
+func appendedText(t *ddl.Table, r row.Record, vals []value.Value) value.Value {
 	if r.Run == 0 {
 		return value.NullValue
 	}
@@ -47,9 +47,9 @@ func runText(t *ddl.Table, r row.Record, vals []value.Value) value.Value {
 	return value.NullValue
 }
 
-// extended returns which column of a projected row shows text, is longer now by
+// appendedColumn returns which column of a projected row shows text, is longer now by
 // something at its end, and is all that has changed, _seq aside; -1 for none.
-func extended(
+func appendedColumn(
 	columns []result.Column, old, now []value.Value, text value.Value, seq clock.Seq,
 ) int {
 	if text.IsNull() {
@@ -69,9 +69,9 @@ func extended(
 	return shown
 }
 
-// appendTo says what was put behind old. It is a copy: the texts of a row are
+// newAppend says what was put behind old. It is a copy: the texts of a row are
 // parts of one string.
-func appendTo(c *result.Column, old, now value.Value) *Append {
+func newAppend(c *result.Column, old, now value.Value) *Append {
 	n := len(old.Str())
 	return &Append{Column: c.Name, Offset: n, Text: strings.Clone(now.Str()[n:])}
 }

@@ -35,54 +35,54 @@ func (b *Budget) Over() bool { return b != nil && b.used.Load() > b.limit }
 // event costs the same however many wait for it, and is let go when the last
 // of them has passed it. It is guarded by shard.mu.
 type backlog struct {
-	head *link   // the first link at which somebody stands, the tail for none
-	tail *link   // where the next event will stand; never nil
-	held *Budget // counts the events from head on
+	head   *backlogNode // the first link at which somebody stands, the tail for none
+	tail   *backlogNode // where the next event will stand; never nil
+	budget *Budget      // counts the events from head on
 }
 
-// link is a place in a backlog.
-type link struct {
-	event *Event // nil at the tail
-	next  *link
-	n     int64 // events before it, ever
-	bytes int64 // of the events before it, ever
-	here  int   // subscriptions whose next event this is
+// backlogNode is a place in a backlog.
+type backlogNode struct {
+	event   *Event // nil at the tail
+	next    *backlogNode
+	n       int64 // events before it, ever
+	bytes   int64 // of the events before it, ever
+	readers int   // subscriptions whose next event this is
 }
 
 func newBacklog(held *Budget) backlog {
-	l := &link{}
-	return backlog{head: l, tail: l, held: held}
+	l := &backlogNode{}
+	return backlog{head: l, tail: l, budget: held}
 }
 
 // push appends events.
 func (b *backlog) push(events []*Event) {
 	for _, e := range events {
-		next := &link{n: b.tail.n + 1, bytes: b.tail.bytes + int64(e.size)}
+		next := &backlogNode{n: b.tail.n + 1, bytes: b.tail.bytes + int64(e.size)}
 		b.tail.event, b.tail.next = e, next
 		b.tail = next
-		b.held.Add(e.size)
+		b.budget.Add(e.size)
 	}
 }
 
 // enter stands a subscription at the tail.
-func (b *backlog) enter() *link {
-	b.tail.here++
+func (b *backlog) enter() *backlogNode {
+	b.tail.readers++
 	return b.tail
 }
 
 // move takes a subscription from one place to a later one, to nil to leave.
-func (b *backlog) move(from, to *link) {
-	from.here--
+func (b *backlog) move(from, to *backlogNode) {
+	from.readers--
 	if to != nil {
-		to.here++
+		to.readers++
 	}
-	for b.head != b.tail && b.head.here == 0 {
-		b.held.Add(-b.head.event.size)
+	for b.head != b.tail && b.head.readers == 0 {
+		b.budget.Add(-b.head.event.size)
 		b.head = b.head.next
 	}
 }
 
-// waiting returns the events from a place on, and their bytes.
-func (b *backlog) waiting(at *link) (events, bytes int) {
+// queued returns the events from a place on, and their bytes.
+func (b *backlog) queued(at *backlogNode) (events, bytes int) {
 	return int(b.tail.n - at.n), int(b.tail.bytes - at.bytes)
 }

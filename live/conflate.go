@@ -10,12 +10,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// round brings a conflated subscription from the result at one seq to the
+// conflationRound brings a conflated subscription from the result at one seq to the
 // result at another: of each row that changed in between, the last change
 // until the goal tells the difference between the two. Both states are read
 // from the versions that history keeps, so a round needs no memory of the rows
 // it has passed, however long it is.
-type round struct {
+type conflationRound struct {
 	base clock.Seq // what the subscriber has
 	goal clock.Seq // what it will have
 	pos  clock.Seq // changes up to it were looked at
@@ -26,7 +26,7 @@ type round struct {
 // all that was published, the subscription becomes live.
 //
 // When it fails, or ctx ends, nothing has changed and it is done again.
-func (r *reading) conflate(ctx context.Context, most int) error {
+func (r *storeRead) conflate(ctx context.Context, most int) error {
 	s := r.sub
 	s.shard.mu.Lock()
 	base := s.pos
@@ -34,23 +34,23 @@ func (r *reading) conflate(ctx context.Context, most int) error {
 	if s.round != nil {
 		base = s.round.base
 	}
-	if err := r.covers(base); err != nil {
+	if err := r.checkHistory(base); err != nil {
 		return err
 	}
-	gone, err := r.expiries(base)
+	gone, err := r.expiredAfter(base)
 	if err != nil {
 		return err
 	}
-	c := &conflation{reading: r, held: s.held, gone: gone}
+	c := &conflation{storeRead: r, held: s.held, expired: gone}
 	if s.round != nil {
-		c.round = *s.round
+		c.conflationRound = *s.round
 	} else {
-		c.round = round{base: base, goal: max(r.applied, base), pos: base}
-		if err := c.remove(); err != nil {
+		c.conflationRound = conflationRound{base: base, goal: max(r.applied, base), pos: base}
+		if err := c.addExpired(); err != nil {
 			return err
 		}
 	}
-	whole, err := c.follow(ctx, most)
+	whole, err := c.addChanges(ctx, most)
 	if err != nil {
 		return err
 	}
@@ -59,44 +59,44 @@ func (r *reading) conflate(ctx context.Context, most int) error {
 		c.events, c.held = append(c.events, c.held), nil
 	}
 	for _, e := range c.events {
-		s.tell(e)
+		s.emit(e)
 	}
-	if s.sight.lost() {
+	if s.visible.needsResync() {
 		s.restart(StateNotKept)
 		return nil
 	}
-	s.held, s.round = c.held, &c.round
+	s.held, s.round = c.held, &c.conflationRound
 	s.shard.mu.Lock()
 	s.conflated += c.superseded
 	s.shard.mu.Unlock()
 	if whole {
 		s.round = nil
-		s.settle(c.goal)
-		s.advance(c.goal, true)
+		s.endCommit(c.goal)
+		s.advanceReplay(c.goal, true)
 	}
 	return nil
 }
 
 // conflation is one reading's part of a round.
 type conflation struct {
-	*reading
-	round
+	*storeRead
+	conflationRound
 	events     []*Event
 	held       *Event // the last one, which ends the round if no other follows
 	superseded uint64 // changes with a later one of the same row
-	gone       []goneRow
+	expired    []expiredRow
 }
 
-// remove tells of the rows of a stream that had expired and were removed since the base.
+// addExpired tells of the rows of a stream that had expired and were removed since the base.
 // Others may have come in their places, so this is done first.
-func (c *conflation) remove() error {
+func (c *conflation) addExpired() error {
 	im := c.images()
-	for i := range c.gone {
-		g := &c.gone[i]
-		if !c.had(g) {
-			c.sub.sight.passed = true
-		} else if g.removed {
-			if err := c.judge(&im, g.seq, g.pk, &g.old, nil, true); err != nil {
+	for i := range c.expired {
+		x := &c.expired[i]
+		if !c.hadAtBase(x) {
+			c.sub.visible.skippedRemoval = true
+		} else if x.removed {
+			if err := c.addEvent(&im, x.seq, x.pk, &x.old, nil, true); err != nil {
 				return err
 			}
 		}
@@ -104,14 +104,14 @@ func (c *conflation) remove() error {
 	return nil
 }
 
-// had reports whether the subscriber had a row at the base that has gone since.
-func (c *conflation) had(g *goneRow) bool {
-	return g.seq <= c.goal && g.old.Seq <= c.base && c.sub.sight.has(g)
+// hadAtBase reports whether the subscriber had a row at the base that has gone since.
+func (c *conflation) hadAtBase(x *expiredRow) bool {
+	return x.seq <= c.goal && x.old.Seq <= c.base && c.sub.visible.has(x)
 }
 
-// follow looks at the changes from pos to the goal, and reports whether those
+// addChanges looks at the changes from pos to the goal, and reports whether those
 // were all.
-func (c *conflation) follow(ctx context.Context, most int) (whole bool, err error) {
+func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err error) {
 	opts := &c.sub.hub.opts
 	im := c.images()
 	changes := c.rows.Changes(ctx, c.view, c.user, c.pos)
@@ -130,7 +130,7 @@ func (c *conflation) follow(ctx context.Context, most int) (whole bool, err erro
 		if entry.Seq > c.goal {
 			return true, nil
 		}
-		if err := c.take(ctx, &im, entry); err != nil {
+		if err := c.addChange(ctx, &im, entry); err != nil {
 			return false, err
 		}
 		c.pos = entry.Seq
@@ -145,8 +145,8 @@ func (c *conflation) follow(ctx context.Context, most int) (whole bool, err erro
 	return true, changes.Err()
 }
 
-// take tells of a row if it was changed for the last time at seq.
-func (c *conflation) take(ctx context.Context, im *images, entry table.Entry) error {
+// addChange tells of a row if it was changed for the last time at seq.
+func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entry) error {
 	seq, pk := entry.Seq, bytes.Clone(entry.PK)
 	now, found, err := c.rows.Get(ctx, c.view, c.user, pk)
 	if err != nil || !found {
@@ -165,13 +165,13 @@ func (c *conflation) take(ctx context.Context, im *images, entry table.Entry) er
 	if err != nil {
 		return err
 	}
-	v, expired := c.sub.sight, false
+	v, expired := c.sub.visible, false
 	if had && (v == nil || !v.lacks(before.Seq)) {
 		old = &before
 	}
-	for i := range c.gone {
-		if g := &c.gone[i]; !g.removed && bytes.Equal(g.pk, pk) && c.had(g) {
-			old, expired = &g.old, true
+	for i := range c.expired {
+		if x := &c.expired[i]; !x.removed && bytes.Equal(x.pk, pk) && c.hadAtBase(x) {
+			old, expired = &x.old, true
 		}
 	}
 	// What had expired when another took its place is kept as deleted.
@@ -179,16 +179,16 @@ func (c *conflation) take(ctx context.Context, im *images, entry table.Entry) er
 	if !after.Deleted && (v == nil || !v.lacks(seq)) {
 		new = &after
 	}
-	return c.judge(im, seq, pk, old, new, expired)
+	return c.addEvent(im, seq, pk, old, new, expired)
 }
 
-// judge tells of the difference between two states of a row.
-func (c *conflation) judge(
+// addEvent tells of the difference between two states of a row.
+func (c *conflation) addEvent(
 	im *images, seq clock.Seq, pk []byte, old, new *row.Record, expired bool,
 ) error {
 	im.set(seq, old, new)
 	im.expired = expired
-	e, err := judge(c.query, im)
+	e, err := eventOf(c.query, im)
 	if err == nil && im.hasRedactedAuthor(c.query.Table) {
 		return errTrimmed
 	}

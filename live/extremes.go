@@ -20,80 +20,82 @@ type extremes struct {
 	stale  []bool
 }
 
-// keep implements keeper.
-func (k *extremes) keep(
-	ctx context.Context, g *glance, since clock.Seq, _ int,
+// maintain implements keeper.
+func (m *extremes) maintain(
+	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
 ) (entries []*entry, more bool, err error) {
-	cells := g.query.Groups.Cells
+	cells := rr.query.Groups.Cells
 	current := false
 	if since > 0 {
-		if current, err = k.update(ctx, g, since); err != nil {
+		if current, err = m.update(ctx, rr, since); err != nil {
 			return nil, false, err
 		}
 	}
 	if !current {
-		k.values, k.stale = make([]value.Value, len(cells)), slices.Repeat([]bool{true}, len(cells))
+		m.values, m.stale = make([]value.Value, len(cells)), slices.Repeat([]bool{true}, len(cells))
 	}
 	e := &entry{row: make([]value.Value, len(cells))}
 	for i, cell := range cells {
-		if k.stale[i] {
-			if err := k.seek(ctx, g, i); err != nil {
+		if m.stale[i] {
+			if err := m.seek(ctx, rr, i); err != nil {
 				return nil, false, err
 			}
 		}
-		if v := k.values[i]; !v.IsNull() {
-			e.row[i] = (&tally{n: 1, most: v}).value(cell)
+		if v := m.values[i]; !v.IsNull() {
+			e.row[i] = (&accumulator{n: 1, extreme: v}).value(cell)
 		}
 	}
-	e.key = keyValues(g.query.Columns, e.row)
-	return []*entry{e}, false, g.memory.Grow(e.size())
+	e.key = keyValues(rr.query.Columns, e.row)
+	return []*entry{e}, false, rr.memory.Grow(e.size())
 }
 
 // seek finds the extreme of a cell.
-func (k *extremes) seek(ctx context.Context, g *glance, i int) error {
+func (m *extremes) seek(ctx context.Context, rr *resultRead, i int) error {
 	read := func(path *predicate.Path, budget int) (bool, error) {
-		k.values[i], k.stale[i] = value.NullValue, false
-		return g.matching(ctx, path, 1, budget,
+		m.values[i], m.stale[i] = value.NullValue, false
+		return rr.scanMatches(ctx, path, 1, budget,
 			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) {
-				k.offer(g, i, vals)
-				return !path.Sorted || k.values[i].IsNull(), nil
+				m.offer(rr, i, vals)
+				return !path.Sorted || m.values[i].IsNull(), nil
 			})
 	}
-	return g.readBest(ctx, g.query.Groups.Extremes[i], 1, read)
+	return rr.readBest(ctx, rr.query.Groups.Extremes[i], 1, read)
 }
 
 // offer makes a row's value the extreme of a cell, unless that is beyond it.
-func (k *extremes) offer(g *glance, i int, vals []value.Value) {
-	cell := g.query.Groups.Cells[i]
-	t := tally{most: k.values[i]}
-	if v := vals[cell.From]; !v.IsNull() && t.rank(cell, v) {
-		k.values[i], k.stale[i] = t.most, false
+func (m *extremes) offer(rr *resultRead, i int, vals []value.Value) {
+	cell := rr.query.Groups.Cells[i]
+	a := accumulator{extreme: m.values[i]}
+	if v := vals[cell.From]; !v.IsNull() && a.offerExtreme(cell, v) {
+		m.values[i], m.stale[i] = a.extreme, false
 	}
 }
 
 // update applies the changes after since. It returns false if history lacks some, or has many.
-func (k *extremes) update(ctx context.Context, g *glance, since clock.Seq) (ok bool, err error) {
-	if ok, err := g.covers(since); err != nil || !ok {
+func (m *extremes) update(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) (ok bool, err error) {
+	if ok, err := rr.hasHistory(since); err != nil || !ok {
 		return false, err
 	}
-	changes := g.rows.Changes(ctx, g.view, g.user, since)
+	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := g.images()
+	im := rr.images()
 	for n := 1; changes.Next(); n++ {
-		if n > g.hub.opts.ScanRows || n%ctxEvery == 0 && fair.Yield(ctx) != nil {
+		if n > rr.hub.opts.ScanRows || n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
-		was, is, err := g.matchChange(changes, &im)
-		if err != nil || im.hasRedactedAuthor(g.query.Table) {
+		was, is, err := rr.matchChange(changes, &im)
+		if err != nil || im.hasRedactedAuthor(rr.query.Table) {
 			return false, err
 		}
-		for i, cell := range g.query.Groups.Cells {
-			if was && !k.values[i].IsNull() && !im.before[cell.From].IsNull() &&
-				value.Compare(im.before[cell.From], k.values[i]) == 0 {
-				k.stale[i] = true
+		for i, cell := range rr.query.Groups.Cells {
+			if was && !m.values[i].IsNull() && !im.before[cell.From].IsNull() &&
+				value.Compare(im.before[cell.From], m.values[i]) == 0 {
+				m.stale[i] = true
 			}
 			if is {
-				k.offer(g, i, im.after)
+				m.offer(rr, i, im.after)
 			}
 		}
 	}

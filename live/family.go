@@ -26,9 +26,9 @@ import (
 // itself, with its own subscriber's rights and limits. One result with the widest bounds would save
 // memory, but one member could then push everybody's query over the limits on size and time.
 type family struct {
-	results atomic.Int32  // changed under shard.mu
-	turn    chan struct{} // held while an update is computed
-	latest  atomic.Pointer[sharedUpdate]
+	results    atomic.Int32  // changed under shard.mu
+	updateLock chan struct{} // held while an update is computed
+	latest     atomic.Pointer[sharedUpdate]
 }
 
 // maxSharedBytes bounds the keys and rows of a sharedUpdate, and separately its events.
@@ -44,29 +44,29 @@ type sharedUpdate struct {
 	diff  atomic.Pointer[sharedDiff]
 }
 
-func familyKey(g *group) groupKey {
+func familyKey(g *queryGroup) groupKey {
 	key := g.key
 	key.text = g.query.Sharing.Family
 	return key
 }
 
 // joinFamilyLocked returns the family of a new group's result, or nil if it has none.
-func (sh *shard) joinFamilyLocked(g *group) *family {
+func (sh *shard) joinFamilyLocked(g *queryGroup) *family {
 	key := familyKey(g)
 	if key.text == "" {
 		return nil
 	}
 	f := sh.families[key]
 	if f == nil {
-		f = &family{turn: make(chan struct{}, 1)}
+		f = &family{updateLock: make(chan struct{}, 1)}
 		sh.families[key] = f
 	}
 	f.results.Add(1)
 	return f
 }
 
-func (sh *shard) leaveFamilyLocked(g *group) {
-	if f := g.kept.family; f != nil {
+func (sh *shard) leaveFamilyLocked(g *queryGroup) {
+	if f := g.result.family; f != nil {
 		f.latest.Store(nil) // this result may have paid for it
 		if f.results.Add(-1) == 0 {
 			delete(sh.families, familyKey(g))
@@ -75,14 +75,16 @@ func (sh *shard) leaveFamilyLocked(g *group) {
 }
 
 // familyUpdate returns an update that brings the result from since to at least g.needed, or nil.
-func (k *incremental) familyUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	f := g.family
-	if f == nil || f.results.Load() < 2 || g.needed <= since {
+func (m *incremental) familyUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	f := rr.family
+	if f == nil || f.results.Load() < 2 || rr.needed <= since {
 		return nil
 	}
 	u := f.latest.Load()
-	if !g.canUse(u, since) {
-		u = k.publishUpdate(ctx, g, since)
+	if !rr.canUse(u, since) {
+		u = m.publishUpdate(ctx, rr, since)
 	}
 	if u == nil || u.dirty == nil {
 		return nil
@@ -91,43 +93,45 @@ func (k *incremental) familyUpdate(ctx context.Context, g *glance, since clock.S
 }
 
 // publishUpdate computes an update, unless another result has just done so.
-func (k *incremental) publishUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	f := g.family
+func (m *incremental) publishUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	f := rr.family
 	select {
-	case f.turn <- struct{}{}:
+	case f.updateLock <- struct{}{}:
 	default:
 		fair.Pause(ctx) // the holder may need this task's processor
 		defer func() { _ = fair.Yield(ctx) }()
 		select {
-		case f.turn <- struct{}{}:
+		case f.updateLock <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	defer func() { <-f.turn }()
+	defer func() { <-f.updateLock }()
 	u := f.latest.Load()
-	if g.canUse(u, since) {
+	if rr.canUse(u, since) {
 		return u
 	}
 	// A failure is published too, so that the others don't wait in line to repeat it.
-	if u = k.computeUpdate(ctx, g, since); u == nil {
-		u = &sharedUpdate{from: since, to: g.applied}
+	if u = m.computeUpdate(ctx, rr, since); u == nil {
+		u = &sharedUpdate{from: since, to: rr.applied}
 	}
 	f.latest.Store(u)
-	k.publishedBytes = u.bytes
+	m.publishedBytes = u.bytes
 	return u
 }
 
 // canUse reports whether there is no need to compute another update than u.
-func (g *glance) canUse(u *sharedUpdate, since clock.Seq) bool {
-	if u == nil || u.from > since || u.to < g.needed {
+func (rr *resultRead) canUse(u *sharedUpdate, since clock.Seq) bool {
+	if u == nil || u.from > since || u.to < rr.needed {
 		return false
 	}
 	if u.dirty == nil {
 		return true
 	}
-	for i, at := range g.locate(u.dirty) {
-		if at == liveshare.Inside && u.rows[i] == nil || at == liveshare.Unknown && u.to != g.applied {
+	for i, at := range rr.locate(u.dirty) {
+		if at == liveshare.Inside && u.rows[i] == nil || at == liveshare.Unknown && u.to != rr.applied {
 			return false
 		}
 	}
@@ -135,43 +139,45 @@ func (g *glance) canUse(u *sharedUpdate, since clock.Seq) bool {
 }
 
 // locate compares each of dirty.parts with the query's bounds.
-func (g *glance) locate(dirty *dirtyKeys) []liveshare.Location {
-	if g.located == dirty {
-		return g.locations
+func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
+	if rr.located == dirty {
+		return rr.locations
 	}
-	g.located, g.locations = dirty, make([]liveshare.Location, len(dirty.parts))
-	if locate := g.query.Sharing.Locate; locate != nil {
+	rr.located, rr.locations = dirty, make([]liveshare.Location, len(dirty.parts))
+	if locate := rr.query.Sharing.Locate; locate != nil {
 		for i, part := range dirty.parts {
-			g.locations[i] = locate(part.Route, part.Key)
+			rr.locations[i] = locate(part.Route, part.Key)
 		}
 	}
-	return g.locations
+	return rr.locations
 }
 
 // computeUpdate returns nil if the update is too large or fails. The caller then updates its result
 // alone, which reports any error.
-func (k *incremental) computeUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	unbounded := *k
-	unbounded.plan = withFilters(k.plan, g.query.Sharing.Match)
-	dirty, ok, err := unbounded.findDirtyKeys(ctx, g, since)
+func (m *incremental) computeUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	unbounded := *m
+	unbounded.plan = withFilters(m.plan, rr.query.Sharing.Match)
+	dirty, ok, err := unbounded.findDirtyKeys(ctx, rr, since)
 	if err != nil || !ok || dirty.bytes > maxSharedBytes {
 		return nil
 	}
-	u := &sharedUpdate{from: since, to: g.applied, dirty: dirty, bytes: dirty.bytes,
+	u := &sharedUpdate{from: since, to: rr.applied, dirty: dirty, bytes: dirty.bytes,
 		rows: make([][]computedRow, len(dirty.parts))}
-	limited, cancel := g.hub.withRerunTimeout(ctx)
+	limited, cancel := rr.hub.withRerunTimeout(ctx)
 	defer cancel()
 	for i, part := range dirty.parts {
-		if g.locate(dirty)[i] != liveshare.Inside {
+		if rr.locate(dirty)[i] != liveshare.Inside {
 			continue
 		}
 		u.rows[i] = []computedRow{}
-		err := k.run(limited, g, part, func(row computedRow) error {
+		err := m.run(limited, rr, part, func(row computedRow) error {
 			row.values, row.keys = slices.Clone(row.values), slices.Clone(row.keys)
 			u.rows[i] = append(u.rows[i], row)
 			u.bytes += rowSize(row.values) + rowSize(row.keys) + len(row.sort)
 			// A run stops just beyond the capacity, and another window may be larger.
-			if u.bytes > maxSharedBytes || len(u.rows[i]) > k.capacity {
+			if u.bytes > maxSharedBytes || len(u.rows[i]) > m.capacity {
 				return errTooManyRows
 			}
 			return nil
@@ -201,7 +207,7 @@ type sharedDiff struct {
 }
 
 // updateAt returns the family's update that ends at the result's position, or nil.
-func (r *keptResult) updateAt() *sharedUpdate {
+func (r *materializedResult) updateAt() *sharedUpdate {
 	if r.family != nil {
 		if u := r.family.latest.Load(); u != nil && u.to == r.since {
 			return u
@@ -212,7 +218,7 @@ func (r *keptResult) updateAt() *sharedUpdate {
 
 // sharedEvents returns the events for moves if another result of the family has made them, or nil.
 // They are the very same events, and so are encoded once, unless their positions differ.
-func (r *keptResult) sharedEvents(moves []move, before clock.Seq) []*Event {
+func (r *materializedResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 	u := r.updateAt()
 	if u == nil {
 		return nil
@@ -237,7 +243,7 @@ func (r *keptResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 }
 
 // shareEvents offers events to the other results of the family.
-func (r *keptResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
+func (r *materializedResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
 	bytes := 0
 	for _, e := range events {
 		bytes += e.size

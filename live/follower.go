@@ -36,4 +36,4 @@ func (s *Subscription) Via() Follower { return s.via }
 
 // OfRow marks an event that did not come from a hub in this process as a change to one
 // row, so that [Event.Step] returns false.
-func (e *Event) OfRow() { e.row = max(e.Seq, clock.Seq(1)) }
+func (e *Event) OfRow() { e.rowSeq = max(e.Seq, clock.Seq(1)) }

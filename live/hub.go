@@ -86,8 +86,8 @@ func (h *Hub) Total() *Budget { return h.total }
 // runs its statements on the same one; programs don't need it.
 func (h *Hub) Scheduler() *fair.Scheduler { return h.scheduler }
 
-// enter counts a reader that Close waits for, unless the hub is closed.
-func (h *Hub) enter() bool {
+// beginRead counts a reader that Close waits for, unless the hub is closed.
+func (h *Hub) beginRead() bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.mu.closed {
@@ -187,8 +187,8 @@ func (h *Hub) askClients(owner ident.UserID) {
 	}
 }
 
-// forget takes an ended subscription out of listings and limits.
-func (h *Hub) forget(s *Subscription) {
+// unregister takes an ended subscription out of listings and limits.
+func (h *Hub) unregister(s *Subscription) {
 	s.closeAccounts()
 	if s.onEnd != nil {
 		s.onEnd()
@@ -267,7 +267,7 @@ func (h *Hub) Kill(id ident.LiveID) error {
 // EndTable ends all subscriptions to a table and returns how many there were. Call it
 // once the table can no longer be looked up.
 func (h *Hub) EndTable(t ident.TableID, why EndReason) int {
-	return h.end(func(s *Subscription) bool { return s.follows(t) }, why)
+	return h.end(func(s *Subscription) bool { return s.watchesTable(t) }, why)
 }
 
 // EndShard ends all subscriptions to a shard's rows with [Moved], and returns how many
@@ -278,7 +278,7 @@ func (h *Hub) EndShard(id ident.ShardID) int {
 	if sh := h.shard(id); sh != nil {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		sh.gone, sh.starts, sh.born = goneList{}, startList{}, 0 // others go where nobody tells
+		sh.expired, sh.starts, sh.firstViewSeq = expiredList{}, startList{}, 0 // others go where nobody tells
 	}
 	return n
 }

@@ -70,135 +70,135 @@ func incrementalPlan(q *predicate.Query) *predicate.Incremental {
 }
 
 func newIncremental(q *predicate.Query, opts *Options) *incremental {
-	k := &incremental{query: q, plan: q.Rerun.Incremental, limit: all, capacity: all}
-	if k.plan.Total != nil {
-		k.query = partialQuery(q)
+	m := &incremental{query: q, plan: q.Rerun.Incremental, limit: unlimited, capacity: unlimited}
+	if m.plan.Total != nil {
+		m.query = partialQuery(q)
 	}
-	if k.plan.Windowed {
-		k.skip, k.limit = k.plan.Offset, k.plan.Limit
+	if m.plan.Windowed {
+		m.skip, m.limit = m.plan.Offset, m.plan.Limit
 	}
-	if k.skip > opts.WindowRows {
-		k.discard, k.skip = k.skip, 0
+	if m.skip > opts.WindowRows {
+		m.discard, m.skip = m.skip, 0
 	}
-	return k
+	return m
 }
 
-// keep implements keeper.
-func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most int) (
+// maintain implements keeper.
+func (m *incremental) maintain(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 	entries []*entry, more bool, err error,
 ) {
-	if k.plan.Total != nil {
-		entries, err = k.keepTotal(ctx, g, since)
+	if m.plan.Total != nil {
+		entries, err = m.maintainTotal(ctx, rr, since)
 		return entries, false, err
 	}
-	return k.keepRows(ctx, g, since, most)
+	return m.maintainRows(ctx, rr, since, most)
 }
 
-func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, most int) (
+func (m *incremental) maintainRows(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 	entries []*entry, more bool, err error,
 ) {
-	if opts := &g.hub.opts; k.plan.Windowed {
+	if opts := &rr.hub.opts; m.plan.Windowed {
 		// One row more than ResultRows is enough to refuse the result.
-		most = min(most, max(opts.WindowRows, addSaturating(k.skip+1, opts.ResultRows)))
-		k.capacity = addSaturating(most, reserveFor(most))
+		most = min(most, max(opts.WindowRows, addSaturating(m.skip+1, opts.ResultRows)))
+		m.capacity = addSaturating(most, reserveFor(most))
 	}
 	var shared *sharedUpdate
 	updated := false
 	if since > 0 {
-		k.publishedBytes = 0
-		shared = k.familyUpdate(ctx, g, since)
-		if updated, err = k.update(ctx, g, since, shared); err != nil {
+		m.publishedBytes = 0
+		shared = m.familyUpdate(ctx, rr, since)
+		if updated, err = m.update(ctx, rr, since, shared); err != nil {
 			return nil, false, err
 		}
 	}
-	if k.ranWhole = !updated || k.truncated && len(k.rows) <= most; k.ranWhole {
-		if err := k.runWhole(ctx, g, most); err != nil {
+	if m.ranWhole = !updated || m.truncated && len(m.rows) <= most; m.ranWhole {
+		if err := m.runWhole(ctx, rr, most); err != nil {
 			return nil, false, err
 		}
 	} else if shared != nil {
-		g.applied = shared.to
+		rr.applied = shared.to
 	}
-	if len(k.rows) <= most {
-		return k.rows, k.truncated, nil // as after an error in the row just beyond the window
+	if len(m.rows) <= most {
+		return m.rows, m.truncated, nil // as after an error in the row just beyond the window
 	}
-	return slices.Clone(k.rows[:most]), true, nil // a copy, so that it does not pin the reserve
+	return slices.Clone(m.rows[:most]), true, nil // a copy, so that it does not pin the reserve
 }
 
 // runWhole replaces all rows. Subscribers see the first most of them.
-func (k *incremental) runWhole(ctx context.Context, g *glance, most int) error {
-	c := newRowCollector(g, k.query, k.rows)
-	k.digests = rowDigests{}
-	discard, size := k.discard, resultSize{}
-	limited, cancel := g.hub.withRerunTimeout(ctx)
+func (m *incremental) runWhole(ctx context.Context, rr *resultRead, most int) error {
+	c := newRowCollector(rr, m.query, m.rows)
+	m.digests = rowDigests{}
+	discard, size := m.discard, resultSize{}
+	limited, cancel := rr.hub.withRerunTimeout(ctx)
 	defer cancel()
-	err := k.run(limited, g, predicate.Part{}, func(row computedRow) error {
+	err := m.run(limited, rr, predicate.Part{}, func(row computedRow) error {
 		if discard > 0 {
 			discard--
 			return nil
 		}
-		if at := len(c.entries) - k.skip; at >= 0 && at < k.limit {
-			if size.add(row.values); size.exceeds(&g.hub.opts) {
-				return resultTooLarge(&g.hub.opts)
+		if at := len(c.entries) - m.skip; at >= 0 && at < m.limit {
+			if size.add(row.values); size.exceeds(&rr.hub.opts) {
+				return resultTooLarge(&rr.hub.opts)
 			}
 		}
 		return c.add(row)
 	})
-	if n := len(c.entries); k.mayBeBeyondWindow(err) && n >= max(most, 1) {
-		k.truncated, k.boundary = true, c.entries[n-1].sort
-		k.rows = k.truncate(c.entries)
+	if n := len(c.entries); m.mayBeBeyondWindow(err) && n >= max(most, 1) {
+		m.truncated, m.boundary = true, c.entries[n-1].sort
+		m.rows = m.truncate(c.entries)
 		return nil
 	}
 	if err != nil {
-		return g.hub.rerunError(ctx, limited, err)
+		return rr.hub.rerunError(ctx, limited, err)
 	}
-	k.truncated, k.boundary = false, ""
-	k.rows = k.truncate(c.entries)
+	m.truncated, m.boundary = false, ""
+	m.rows = m.truncate(c.entries)
 	return nil
 }
 
 // mayBeBeyondWindow reports whether an error may come from a row that the statement itself,
 // with its LIMIT, never evaluates. Such an error only cuts the reserve short.
-func (k *incremental) mayBeBeyondWindow(err error) bool {
-	return k.plan.Windowed && (fault.Is(err, fault.InvalidSQL) ||
+func (m *incremental) mayBeBeyondWindow(err error) bool {
+	return m.plan.Windowed && (fault.Is(err, fault.InvalidSQL) ||
 		fault.Is(err, fault.ValueOutOfRange) || fault.Is(err, fault.TypeMismatch))
 }
 
 // update applies the changes after since, which are those of shared unless that is nil. It returns
 // false if that takes a whole run.
-func (k *incremental) update(
-	ctx context.Context, g *glance, since clock.Seq, shared *sharedUpdate,
+func (m *incremental) update(
+	ctx context.Context, rr *resultRead, since clock.Seq, shared *sharedUpdate,
 ) (ok bool, err error) {
 	var dirty *dirtyKeys
 	if shared != nil {
 		dirty = shared.dirty
-	} else if dirty, ok, err = k.findDirtyKeys(ctx, g, since); err != nil || !ok {
+	} else if dirty, ok, err = m.findDirtyKeys(ctx, rr, since); err != nil || !ok {
 		return false, err
 	}
 	if len(dirty.parts) == 0 {
 		return true, nil
 	}
-	if len(k.digests.rows) == 0 {
-		k.digests.replace(0, 0, k.rows, k.plan.Routes)
+	if len(m.digests.rows) == 0 {
+		m.digests.replace(0, 0, m.rows, m.plan.Routes)
 	}
-	stale, from, to := k.staleRows(dirty)
-	c := newRowCollector(g, k.query, stale)
-	if ok, err := k.recompute(ctx, g, dirty, shared, c); err != nil || !ok {
+	stale, from, to := m.staleRows(dirty)
+	c := newRowCollector(rr, m.query, stale)
+	if ok, err := m.recompute(ctx, rr, dirty, shared, c); err != nil || !ok {
 		return false, err
 	}
 	if len(stale) == 0 && len(c.entries) == 0 {
 		return true, nil
 	}
-	k.replaceRows(from, to, stale, c.entries)
-	if size := k.digests.shownSize(k.skip, k.limit); size.exceeds(&g.hub.opts) {
-		return false, resultTooLarge(&g.hub.opts)
+	m.replaceRows(from, to, stale, c.entries)
+	if size := m.digests.shownSize(m.skip, m.limit); size.exceeds(&rr.hub.opts) {
+		return false, resultTooLarge(&rr.hub.opts)
 	}
 	return true, nil
 }
 
 // replaceRows removes the stale rows, which lie in k.rows[from:to], and adds the fresh ones.
-func (k *incremental) replaceRows(from, to int, stale, fresh []*entry) {
+func (m *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	slices.SortStableFunc(fresh, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
-	rows := k.rows
+	rows := m.rows
 	after := func(e *entry) int {
 		if n := len(rows); n > 0 && rows[n-1].sort <= e.sort { // most new rows are the last
 			return n
@@ -208,12 +208,12 @@ func (k *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	if len(fresh) > 0 {
 		from, to = min(from, after(fresh[0])), max(to, after(fresh[len(fresh)-1]))
 	}
-	from, to = k.digests.withDuplicates(from, to, slices.Concat(stale, fresh))
+	from, to = m.digests.withDuplicates(from, to, slices.Concat(stale, fresh))
 	merged := mergeRows(rows[from:to], stale, fresh)
 	renumber(merged, stale, fresh)
-	k.rows = k.truncate(slices.Concat(rows[:from], merged, rows[to:]))
-	k.digests.replace(from, to, merged, k.plan.Routes)
-	k.digests.replace(len(k.rows), len(k.digests.rows), nil, k.plan.Routes)
+	m.rows = m.truncate(slices.Concat(rows[:from], merged, rows[to:]))
+	m.digests.replace(from, to, merged, m.plan.Routes)
+	m.digests.replace(len(m.rows), len(m.digests.rows), nil, m.plan.Routes)
 }
 
 // errTooManyRows stops the runs for dirty keys when they return more than a result may hold.
@@ -221,23 +221,23 @@ var errTooManyRows = errors.New("live: too many rows were recomputed")
 
 // recompute collects the rows of the dirty keys. It returns false if they exceed the limits on size
 // or time. A whole run may still be within them, so that is not an error.
-func (k *incremental) recompute(
-	ctx context.Context, g *glance, dirty *dirtyKeys, shared *sharedUpdate, c *rowCollector,
+func (m *incremental) recompute(
+	ctx context.Context, rr *resultRead, dirty *dirtyKeys, shared *sharedUpdate, c *rowCollector,
 ) (bool, error) {
-	limited, locations := ctx, g.locate(dirty)
+	limited, locations := ctx, rr.locate(dirty)
 	if shared == nil || slices.Contains(locations, liveshare.Unknown) { // otherwise nothing runs
 		var cancel context.CancelFunc
-		limited, cancel = g.hub.withRerunTimeout(ctx)
+		limited, cancel = rr.hub.withRerunTimeout(ctx)
 		defer cancel()
 	}
 	var size resultSize
 	for i, part := range dirty.parts {
 		collect := func(row computedRow) error {
 			// A row with dirty keys for several routes is returned once for each of them.
-			if dirty.firstRoute(row.keys) < part.Route || k.truncated && row.sort > k.boundary {
+			if dirty.firstRoute(row.keys) < part.Route || m.truncated && row.sort > m.boundary {
 				return nil
 			}
-			if size.add(row.values); size.exceeds(&g.hub.opts) {
+			if size.add(row.values); size.exceeds(&rr.hub.opts) {
 				return errTooManyRows
 			}
 			return c.add(row)
@@ -246,11 +246,11 @@ func (k *incremental) recompute(
 		if at := locations[i]; at == liveshare.Inside && shared != nil {
 			err = shared.visitRows(i, collect)
 		} else if at != liveshare.Outside {
-			err = k.run(limited, g, part, collect)
+			err = m.run(limited, rr, part, collect)
 		}
 		switch {
 		case err == nil:
-		case size.exceeds(&g.hub.opts), timedOut(ctx, limited), k.mayBeBeyondWindow(err):
+		case size.exceeds(&rr.hub.opts), timedOut(ctx, limited), m.mayBeBeyondWindow(err):
 			return false, nil
 		default:
 			return false, err
@@ -261,15 +261,15 @@ func (k *incremental) recompute(
 
 // run calls visit for each row of a part of the result. For a window, it asks for one row more
 // than is stored, which shows whether there are others.
-func (k *incremental) run(
-	ctx context.Context, g *glance, part predicate.Part, visit func(computedRow) error,
+func (m *incremental) run(
+	ctx context.Context, rr *resultRead, part predicate.Part, visit func(computedRow) error,
 ) error {
-	if k.plan.Windowed {
-		part.Limit = addSaturating(addSaturating(k.discard, k.capacity), 1)
+	if m.plan.Windowed {
+		part.Limit = addSaturating(addSaturating(m.discard, m.capacity), 1)
 	}
-	n, malformed := len(k.query.Columns), false
-	columns, err := k.plan.Run(ctx, g.view, part, func(row []value.Value) error {
-		if len(row) != n+1+k.plan.Routes {
+	n, malformed := len(m.query.Columns), false
+	columns, err := m.plan.Run(ctx, rr.view, part, func(row []value.Value) error {
+		if len(row) != n+1+m.plan.Routes {
 			malformed = true // reported below, once it is known whether the schema has changed
 			return nil
 		}
@@ -278,8 +278,8 @@ func (k *incremental) run(
 	switch {
 	case err != nil:
 		return err
-	case !sameColumns(columns, k.query.Columns):
-		return errSchema
+	case !sameColumns(columns, m.query.Columns):
+		return errSchemaChanged
 	case malformed:
 		return fault.New(fault.Internal, "the rows of a live query lack their hidden columns")
 	}
@@ -287,12 +287,12 @@ func (k *incremental) run(
 }
 
 // truncate drops the rows that exceed the capacity, and moves the boundary accordingly.
-func (k *incremental) truncate(rows []*entry) []*entry {
-	if len(rows) <= k.capacity {
+func (m *incremental) truncate(rows []*entry) []*entry {
+	if len(rows) <= m.capacity {
 		return rows
 	}
-	k.truncated, k.boundary = true, rows[k.capacity-1].sort
-	return slices.Delete(rows, k.capacity, len(rows))
+	m.truncated, m.boundary = true, rows[m.capacity-1].sort
+	return slices.Delete(rows, m.capacity, len(rows))
 }
 
 // mergeRows returns a new list of rows without stale, which is a subsequence of them, and with
@@ -317,4 +317,4 @@ func mergeRows(rows, stale, fresh []*entry) []*entry {
 }
 
 // addSaturating returns a+b, or all if that overflows. Neither may be negative.
-func addSaturating(a, b int) int { return a + min(b, all-a) }
+func addSaturating(a, b int) int { return a + min(b, unlimited-a) }

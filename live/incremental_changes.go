@@ -65,21 +65,21 @@ func (d *dirtyKeys) covers(e *entry) bool { return d.firstRoute(e.routeKeys) < l
 
 // findDirtyKeys returns the keys that the changes after since affect. It returns false if the
 // whole query must be run instead.
-func (k *incremental) findDirtyKeys(ctx context.Context, g *glance, since clock.Seq) (
+func (m *incremental) findDirtyKeys(ctx context.Context, rr *resultRead, since clock.Seq) (
 	*dirtyKeys, bool, error,
 ) {
-	if slices.ContainsFunc(k.query.Follows(), hasTTL) { // rows expire without a change
+	if slices.ContainsFunc(m.query.Follows(), hasTTL) { // rows expire without a change
 		return nil, false, nil
 	}
-	if changed, err := k.shared.changed(ctx, g); err != nil || changed {
+	if changed, err := m.shared.changed(ctx, rr); err != nil || changed {
 		return nil, false, err
 	}
-	dirty := &dirtyKeys{encoded: make([]map[string]bool, k.plan.Routes)}
-	if !k.addMemberKeys(dirty, g.members) {
+	dirty := &dirtyKeys{encoded: make([]map[string]bool, m.plan.Routes)}
+	if !m.addMemberKeys(dirty, rr.members) {
 		return nil, false, nil
 	}
-	for _, t := range k.query.Follows() {
-		if ok, err := k.scanHistory(ctx, g, t, since, dirty); err != nil || !ok {
+	for _, t := range m.query.Follows() {
+		if ok, err := m.scanHistory(ctx, rr, t, since, dirty); err != nil || !ok {
 			return nil, false, err
 		}
 	}
@@ -89,22 +89,22 @@ func (k *incremental) findDirtyKeys(ctx context.Context, g *glance, since clock.
 func hasTTL(t *ddl.Table) bool { return t.TTL > 0 }
 
 // scanHistory is findDirtyKeys for one table.
-func (k *incremental) scanHistory(
-	ctx context.Context, g *glance, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
+func (m *incremental) scanHistory(
+	ctx context.Context, rr *resultRead, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
 ) (ok bool, err error) {
-	opts := &g.hub.opts
-	part, ok := opts.Source.Partition(t, g.shard)
+	opts := &rr.hub.opts
+	part, ok := opts.Source.Partition(t, rr.shard)
 	if !ok {
-		return false, errGone
+		return false, errTableDropped
 	}
 	rows := table.Table{Part: part, Cold: opts.Cold}
-	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || since < floor {
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || since < floor {
 		return false, err
 	}
-	changes := rows.Changes(ctx, g.view, g.user, since)
+	changes := rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := g.images()
-	maxKeys := min(max(len(k.rows)/2, minDirtyKeys), maxDirtyKeys)
+	im := rr.images()
+	maxKeys := min(max(len(m.rows)/2, minDirtyKeys), maxDirtyKeys)
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
@@ -115,7 +115,7 @@ func (k *incremental) scanHistory(
 		if err := im.loadChange(changes, t); err != nil || im.hasRedactedAuthor(t) {
 			return false, err
 		}
-		routed := k.addKeys(dirty, t, &im)
+		routed := m.addKeys(dirty, t, &im)
 		if !routed || len(dirty.parts) > maxKeys || dirty.bytes > opts.BatchBytes {
 			return false, nil
 		}
@@ -124,14 +124,14 @@ func (k *incremental) scanHistory(
 }
 
 // addKeys adds the keys that a change to t affects. It returns false if it may affect any row.
-func (k *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
-	for i := range k.plan.Sources {
-		s := &k.plan.Sources[i]
+func (m *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
+	for i := range m.plan.Sources {
+		s := &m.plan.Sources[i]
 		if s.Table != t.ID || !changesReadColumn(s, im) {
 			continue
 		}
 		was, is := sourceMatches(s, im)
-		if (was || is) && (s.Route < 0 || k.discard > 0) {
+		if (was || is) && (s.Route < 0 || m.discard > 0) {
 			return false
 		}
 		if was {
@@ -198,18 +198,18 @@ func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
 }
 
 // changed reports whether a table may differ between the previous view and that of g.
-func (s *sharedTables) changed(ctx context.Context, g *glance) (bool, error) {
-	source := g.hub.opts.Source
-	for i, t := range g.query.Rerun.Reads {
+func (s *sharedTables) changed(ctx context.Context, rr *resultRead) (bool, error) {
+	source := rr.hub.opts.Source
+	for i, t := range rr.query.Rerun.Reads {
 		part, ok := source.Partition(t, source.Shard(t, ""))
 		if !ok || hasTTL(t) {
 			return true, nil
 		}
 		rows := table.Table{Part: part}
-		if floor, err := rows.Trimmed(g.view); err != nil || s.previous[i] < floor {
+		if floor, err := rows.Trimmed(rr.view); err != nil || s.previous[i] < floor {
 			return true, err
 		}
-		changes := rows.Changes(ctx, g.view, "", s.previous[i])
+		changes := rows.Changes(ctx, rr.view, "", s.previous[i])
 		changed := changes.Next()
 		if err := changes.Close(); err != nil || changed {
 			return true, err

@@ -50,14 +50,14 @@ func (f *hashFilter) mayHave(hash uint32) bool {
 
 // staleRows returns the rows that have a dirty key, and the range of k.rows that they span. If
 // there are none, from is the number of rows and to is 0.
-func (k *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int) {
-	from = len(k.rows)
-	for i, hash := range k.digests.keys {
+func (m *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int) {
+	from = len(m.rows)
+	for i, hash := range m.digests.keys {
 		if !dirty.filter.mayHave(hash) {
 			continue
 		}
-		if at := i / k.plan.Routes; at >= to && dirty.covers(k.rows[at]) {
-			stale, from, to = append(stale, k.rows[at]), min(from, at), at+1
+		if at := i / m.plan.Routes; at >= to && dirty.covers(m.rows[at]) {
+			stale, from, to = append(stale, m.rows[at]), min(from, at), at+1
 		}
 	}
 	return stale, from, to
@@ -90,9 +90,9 @@ func (d *rowDigests) shownSize(skip, limit int) resultSize {
 
 // commonEnds returns how many entries at the start and at the end k.rows has in common with all
 // of the versions, and the memory of these entries.
-func (k *incremental) commonEnds(versions []*version) (head, tail int, bytes int64) {
-	rows := k.rows
-	if len(rows) != len(k.digests.rows) {
+func (m *incremental) commonEnds(versions []*version) (head, tail int, bytes int64) {
+	rows := m.rows
+	if len(rows) != len(m.digests.rows) {
 		return 0, 0, 0
 	}
 	head, tail = len(rows), len(rows)
@@ -108,7 +108,7 @@ func (k *incremental) commonEnds(versions []*version) (head, tail int, bytes int
 		head, tail = min(head, h), min(tail, t)
 	}
 	tail = min(tail, len(rows)-head) // the ends overlap only if all lists are equal
-	for at, row := range k.digests.rows {
+	for at, row := range m.digests.rows {
 		if at < head || at >= len(rows)-tail {
 			bytes += int64(row.entryBytes)
 		}

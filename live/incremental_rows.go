@@ -22,7 +22,7 @@ func (r computedRow) storedIn(e *entry) bool {
 
 // rowCollector makes entries of computed rows, and reuses those of rows that have not changed.
 type rowCollector struct {
-	glance   *glance
+	glance   *resultRead
 	query    *predicate.Query
 	previous map[string]*entry // by id
 	repeats  map[string]int    // number of collected rows with each identity
@@ -30,9 +30,9 @@ type rowCollector struct {
 	id       []byte
 }
 
-func newRowCollector(g *glance, q *predicate.Query, previous []*entry) *rowCollector {
+func newRowCollector(rr *resultRead, q *predicate.Query, previous []*entry) *rowCollector {
 	c := &rowCollector{
-		glance:   g,
+		glance:   rr,
 		query:    q,
 		previous: make(map[string]*entry, len(previous)),
 		repeats:  make(map[string]int, len(previous)),

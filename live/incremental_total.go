@@ -29,32 +29,34 @@ func partialQuery(q *predicate.Query) *predicate.Query {
 	return &partial
 }
 
-// keepTotal is keep for a query with a [predicate.Total].
-func (k *incremental) keepTotal(ctx context.Context, g *glance, since clock.Seq) ([]*entry, error) {
-	if !k.total.unsplit {
-		partials, _, err := k.keepRows(ctx, g, since, all)
+// maintainTotal is keep for a query with a [predicate.Total].
+func (m *incremental) maintainTotal(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) ([]*entry, error) {
+	if !m.total.unsplit {
+		partials, _, err := m.maintainRows(ctx, rr, since, unlimited)
 		if err == nil && len(partials) <= maxPartials {
-			return k.combine(g, partials)
+			return m.combine(rr, partials)
 		}
 		if errors.Is(err, errLargeRow) {
 			return nil, err
 		}
 		// The partials may exceed a limit that the total does not. Any other error occurs again.
-		k.rows, k.total.unsplit = nil, true
+		m.rows, m.total.unsplit = nil, true
 	} else {
-		dirty, ok, err := k.findDirtyKeys(ctx, g, since)
-		if k.ranWhole = false; err != nil || ok && len(dirty.parts) == 0 {
-			return k.total.row, err
+		dirty, ok, err := m.findDirtyKeys(ctx, rr, since)
+		if m.ranWhole = false; err != nil || ok && len(dirty.parts) == 0 {
+			return m.total.row, err
 		}
 	}
 	var err error
-	k.ranWhole = true
-	k.total.row, _, err = k.total.keep(ctx, g, since, all)
-	return k.total.row, err
+	m.ranWhole = true
+	m.total.row, _, err = m.total.maintain(ctx, rr, since, unlimited)
+	return m.total.row, err
 }
 
-func (k *incremental) combine(g *glance, partials []*entry) ([]*entry, error) {
-	row, err := k.plan.Total.Combine(func(yield func([]value.Value) bool) {
+func (m *incremental) combine(rr *resultRead, partials []*entry) ([]*entry, error) {
+	row, err := m.plan.Total.Combine(func(yield func([]value.Value) bool) {
 		for _, e := range partials {
 			if !yield(e.row) {
 				return
@@ -64,10 +66,10 @@ func (k *incremental) combine(g *glance, partials []*entry) ([]*entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	run := k.total.begin(g)
+	run := m.total.begin(rr)
 	if err := run.add(row); err != nil {
 		return nil, err
 	}
-	k.total.entries = run.now
+	m.total.entries = run.now
 	return run.entries, nil
 }

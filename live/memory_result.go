@@ -19,12 +19,12 @@ func (e *entry) size() int64 {
 // them share count once.
 //
 // REQUIRES: the caller holds r.turn.
-func (r *keptResult) retainedSize() int64 {
+func (r *materializedResult) retainedSize() int64 {
 	older := r.olderVersions()
 	var head, tail int // entries that all lists have in common, which are counted in total
 	var total int64
-	if k, ok := r.keeper.(*incremental); ok && r.prev != nil {
-		head, tail, total = k.commonEnds(append([]*version{r.prev, r.cur}, older...))
+	if m, ok := r.maintainer.(*incremental); ok && r.prev != nil {
+		head, tail, total = m.commonEnds(append([]*version{r.prev, r.cur}, older...))
 	}
 	r.sweep++
 	count := func(entries []*entry) (n int64) {
@@ -46,23 +46,24 @@ func (r *keptResult) retainedSize() int64 {
 	for _, v := range older {
 		total += count(v.entries) + 8*int64(len(v.entries))
 	}
-	switch k := r.keeper.(type) {
+	switch k := r.maintainer.(type) {
 	case *window:
 		total += count(k.rows)
 	case *incremental:
 		total += count(k.rows) + int64(k.publishedBytes)
-	case *groups:
+	case *aggregates:
 		total += int64(k.bytes)
 	}
 	return total
 }
 
 // olderVersions returns the versions before prev that subscribers still have.
-func (r *keptResult) olderVersions() (older []*version) {
+func (r *materializedResult) olderVersions() (older []*version) {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	for _, s := range r.group.subs {
-		if v := s.kept.seen; v != nil && v != r.cur && v != r.prev && !slices.Contains(older, v) {
+		v := s.resultSub.sharedVersion
+		if v != nil && v != r.cur && v != r.prev && !slices.Contains(older, v) {
 			older = append(older, v)
 		}
 	}

@@ -48,7 +48,7 @@ func (s *Subscription) openAccounts(q *predicate.Query) error {
 func (s *Subscription) chargeQuery(size *liveshare.Size) error {
 	h, key, bytes := s.hub, queryKey{s.owner, size}, size.Bytes
 	if !s.part {
-		if bytes -= freeQueryBytes; bytes <= 0 && !s.groups {
+		if bytes -= freeQueryBytes; bytes <= 0 && !s.ofGroups {
 			return nil
 		}
 	}
@@ -84,12 +84,12 @@ func (s *Subscription) holdCharge(key queryKey, fresh *queryCharge) bool {
 
 // chargeState charges for what s keeps until its next poll. Only the poller may call it.
 func (s *Subscription) chargeState() error {
-	bytes := s.sight.size() + s.held.memorySize()
+	bytes := s.visible.size() + s.held.memorySize()
 	if s.snap != nil {
 		bytes += s.snap.bytes + len(s.snap.next) + len(s.snap.below)
 	}
-	if s.kept != nil {
-		bytes += s.kept.nameBytes
+	if s.resultSub != nil {
+		bytes += s.resultSub.nameBytes
 	}
 	if s.part {
 		bytes += partBytes
@@ -99,8 +99,8 @@ func (s *Subscription) chargeState() error {
 	return s.memory.Resize(int64(bytes))
 }
 
-// hasRoom reports whether s could keep a page of so many bytes until its next poll.
-func (s *Subscription) hasRoom(bytes int) bool {
+// canRetainPage reports whether s could keep a page of so many bytes until its next poll.
+func (s *Subscription) canRetainPage(bytes int) bool {
 	return bytes <= freeStateBytes || s.memory.Resize(int64(bytes+partBytes)) == nil
 }
 

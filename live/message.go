@@ -186,16 +186,16 @@ type Event struct {
 	// Commit marks this query's last event in a commit. Save its Seq as the cursor.
 	Commit bool
 
-	row  clock.Seq // of the row's version, also where Seq is not
-	old  clock.Seq // of the version before, of a stream
-	same bool      // an Update for who lacks that one: the query shows no difference
-	id   string    // of the entry of a kept result; the row's key for who left rows out
-	size int       // bytes, for the bounds of queues
+	rowSeq    clock.Seq // of the row's version, also where Seq is not
+	oldSeq    clock.Seq // of the version before, of a stream
+	unchanged bool      // an Update for who lacks that one: the query shows no difference
+	id        string    // of the entry of a kept result; the row's key for who left rows out
+	size      int       // bytes, for the bounds of queues
 
 	encoding sync.Mutex
 	encoded  atomic.Bool // body is set
 	body     []byte
-	users    atomic.Int32 // that hold the body
+	refs     atomic.Int32 // that hold the body
 }
 
 // Append describes text that was appended to a column.
@@ -208,7 +208,7 @@ type Append struct {
 // Step reports whether e is part of the difference between two versions of a
 // materialized result. All events of one difference share a Seq, whereas other events
 // each have their own.
-func (e *Event) Step() bool { return e.row == 0 }
+func (e *Event) Step() bool { return e.rowSeq == 0 }
 
 // Encoded returns enc(e), caching the result so that an event is encoded only once for
 // all subscriptions. All callers must pass the same function, and must not modify the
@@ -241,14 +241,14 @@ func (e *Event) TryEncoded(enc func(*Event) ([]byte, error)) ([]byte, error) {
 // counts toward b once, however many references there are. Match each call with a call
 // to [Event.Release].
 func (e *Event) Hold(b *Budget) {
-	if e.users.Add(1) == 1 {
+	if e.refs.Add(1) == 1 {
 		b.Add(len(e.body))
 	}
 }
 
 // Release drops a reference added by [Event.Hold].
 func (e *Event) Release(b *Budget) {
-	if e.users.Add(-1) == 0 {
+	if e.refs.Add(-1) == 0 {
 		b.Add(-len(e.body))
 	}
 }

@@ -168,8 +168,8 @@ const stallTime = 2 * time.Second
 
 var stallSpan = clock.SeqAt(clock.Epoch.Add(stallTime))
 
-// tightBytes is what may wait for one subscriber while too much waits for all.
-const tightBytes = 16 << 10
+// overloadQueueBytes is what may wait for one subscriber while too much waits for all.
+const overloadQueueBytes = 16 << 10
 
 // Policy determines what happens when a subscriber's queue overflows.
 type Policy string
@@ -271,10 +271,10 @@ type overlaidRun = func(ctx context.Context, v *store.View, overlay *writeset.Se
 	part predicate.Part, visit func([]value.Value) error) ([]predicate.Column, error)
 
 func (h *Hub) checkSpec(spec *Spec) error {
-	if !compiled(spec.Query) {
+	if !isCompiled(spec.Query) {
 		return fault.New(fault.Internal, "the subscription has no compiled query")
 	}
-	if err := h.checkKept(spec); err != nil {
+	if err := h.checkMaterialized(spec); err != nil {
 		return err
 	}
 	switch t := spec.Query.Table; {

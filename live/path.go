@@ -47,8 +47,8 @@ type ownerRows struct {
 	user ident.UserID
 }
 
-func (g *glance) ownerRows() ownerRows  { return ownerRows{g.rows, g.view, g.user} }
-func (r *reading) ownerRows() ownerRows { return ownerRows{r.rows, r.view, r.user} }
+func (rr *resultRead) ownerRows() ownerRows { return ownerRows{rr.rows, rr.view, rr.user} }
+func (r *storeRead) ownerRows() ownerRows   { return ownerRows{r.rows, r.view, r.user} }
 
 // usablePath returns a path if a view can read it, and otherwise the query's range of primary keys.
 func usablePath(
@@ -150,10 +150,12 @@ func (p *pathRows) Next() bool {
 }
 
 // open starts a walk over a path. It reads the branches instead if they find few enough rows.
-func (g *glance) open(ctx context.Context, path *predicate.Path, wanted int) (rowIterator, error) {
+func (rr *resultRead) open(
+	ctx context.Context, path *predicate.Path, wanted int,
+) (rowIterator, error) {
 	if path.Branches != nil {
-		keys := keyList{ownerRows: g.ownerRows(),
-			span: table.Span{Reverse: path.Reverse}, most: g.hub.opts.ScanRows}
+		keys := keyList{ownerRows: rr.ownerRows(),
+			span: table.Span{Reverse: path.Reverse}, most: rr.hub.opts.ScanRows}
 		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, err
 		}
@@ -161,27 +163,27 @@ func (g *glance) open(ctx context.Context, path *predicate.Path, wanted int) (ro
 			return keys.open(ctx, true, wanted), nil
 		}
 	}
-	return g.ownerRows().openPath(ctx, path, wanted), nil
+	return rr.ownerRows().openPath(ctx, path, wanted), nil
 }
 
-// matching calls visit with the rows of a path that match, until it returns false. done is false if
+// scanMatches calls visit with the rows of a path that match, until it returns false. done is false if
 // it gave up after reading budget rows.
-func (g *glance) matching(ctx context.Context, path *predicate.Path, wanted, budget int,
+func (rr *resultRead) scanMatches(ctx context.Context, path *predicate.Path, wanted, budget int,
 	visit func(pk []byte, rec row.Record, vals []value.Value) (bool, error),
 ) (done bool, err error) {
-	rows, err := g.open(ctx, path, wanted)
+	rows, err := rr.open(ctx, path, wanted)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	var decoded []value.Value
 	for n, more := 1, true; more && rows.Next(); n++ {
-		if n > budget || n%ctxEvery == 0 && fair.Yield(ctx) != nil {
+		if n > budget || n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
 		match := false
-		if decoded, match, err = g.match(rows.Record(), decoded); err == nil && match {
-			more, err = visit(rows.PK(), rows.Record(), asRead(g.query.Table, decoded))
+		if decoded, match, err = rr.match(rows.Record(), decoded); err == nil && match {
+			more, err = visit(rows.PK(), rows.Record(), queryRow(rr.query.Table, decoded))
 		}
 		if err != nil {
 			return false, err

@@ -107,7 +107,7 @@ func (r *pathRace) isOpen() bool {
 // countTo returns the narrowest path if it has fewer keys than limit, and otherwise nil.
 func (r *pathRace) countTo(ctx context.Context, limit int) (best *predicate.Path, err error) {
 	for best == nil && r.counted < limit {
-		if best = r.step(); r.counted%ctxEvery == 0 && fair.Yield(ctx) != nil {
+		if best = r.step(); r.counted%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
 	}
@@ -132,13 +132,13 @@ func firstLimit(wanted int) int { return 2*wanted + 16 }
 // readBest calls read with the cheapest of a path and its alternatives. Before that, it may try the
 // ordered ones with a budget of rows, so read must start afresh each time, and report whether it
 // has finished. wanted is the number of rows that it needs of an ordered path.
-func (g *glance) readBest(ctx context.Context, path *predicate.Path, wanted int,
+func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted int,
 	read func(path *predicate.Path, budget int) (done bool, err error),
 ) (err error) {
 	if hasChoice(path) {
-		race := pathRace{maxUnion: g.hub.opts.ScanRows}
+		race := pathRace{maxUnion: rr.hub.opts.ScanRows}
 		defer func() { err = errors.Join(err, race.close()) }()
-		if err := race.start(ctx, g.ownerRows(), path, nil); err != nil {
+		if err := race.start(ctx, rr.ownerRows(), path, nil); err != nil {
 			return err
 		}
 		path = nil
@@ -155,7 +155,7 @@ func (g *glance) readBest(ctx context.Context, path *predicate.Path, wanted int,
 			}
 		}
 	}
-	if path, err = usablePath(g.view, g.rows, g.query, path); err == nil {
+	if path, err = usablePath(rr.view, rr.rows, rr.query, path); err == nil {
 		_, err = read(path, math.MaxInt)
 	}
 	return err
@@ -170,7 +170,7 @@ type pageChoice struct {
 
 // choosePath returns the path for a page of a snapshot. If all have many keys, it takes the one in
 // the order of the primary key that has come furthest with the same number.
-func (r *reading) choosePath(ctx context.Context, span table.Span, wanted int) (
+func (r *storeRead) choosePath(ctx context.Context, span table.Span, wanted int) (
 	_ *predicate.Path, err error,
 ) {
 	choice, most := &r.sub.snap.choice, r.sub.hub.opts.ScanRows

@@ -5,13 +5,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// job is what one Publish has to tell one feed.
-type job struct {
+// feedJob is what one Publish has to tell one feed.
+type feedJob struct {
 	changes []*Change
 	groups  []*groupJob // all that are told
 	scans   int         // the first of groups, which are cheap and look at every change
 	indexes []*valueIndex
-	looked  []lookup
+	lookups []lookup
 	touched [][]*groupJob // the other cheap groups that each change may concern
 	budget  *workBudget   // of the feed's owner
 	// unindexed has the indexes whose lookups have exceeded the budget.
@@ -22,16 +22,16 @@ type job struct {
 
 // groupJob is what one Publish has to tell the subscriptions of one query.
 type groupJob struct {
-	group    *group
-	composer composer
-	events   []*Event
-	err      error
+	group   *queryGroup
+	builder eventBuilder
+	events  []*Event
+	err     error
 	// postponed means that the subscriptions read the changes from history; see publish_limit.go.
 	postponed bool
 }
 
-func newGroupJob(g *group) *groupJob {
-	return &groupJob{group: g, composer: composer{query: g.query, keyed: g.keyed},
+func newGroupJob(g *queryGroup) *groupJob {
+	return &groupJob{group: g, builder: eventBuilder{query: g.query, needsRowKeys: g.needsRowKeys},
 		postponed: isExpensive(g.query)}
 }
 
@@ -50,34 +50,34 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	if sh == nil {
 		return
 	}
-	jobs := sh.begin(applied, changes)
+	jobs := sh.collectJobs(applied, changes)
 	assignBudgets(jobs)
 	im := images{source: h.opts.Source}
 	for _, j := range jobs {
-		j.lookups(&im)
+		j.computeLookups(&im)
 	}
-	sh.find(jobs)
+	sh.findGroups(jobs)
 	for _, j := range jobs {
-		j.compose(&im)
+		j.buildEvents(&im)
 	}
 	// Mark the materialized results first. Otherwise Progress could report a cursor that covers
 	// these commits, and clients would then skip their events.
-	stirred := sh.stir(applied, changes, nil)
-	wake, over := sh.deliver(applied, jobs)
-	for _, s := range over {
-		h.forget(s)
+	outdated := sh.markOutdated(applied, changes, nil)
+	wake, finished := sh.deliver(applied, jobs)
+	for _, s := range finished {
+		h.unregister(s)
 	}
 	for _, s := range wake {
 		s.notify()
 	}
-	for _, s := range stirred {
+	for _, s := range outdated {
 		s.notify()
 	}
 }
 
-// begin notes that there is something newer to read, and collects who is to be
+// collectJobs notes that there is something newer to read, and collects who is to be
 // told what.
-func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
+func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.published = max(sh.published, applied)
@@ -86,7 +86,7 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 	for i := range changes {
 		c := &changes[i]
 		if c.Expired {
-			sh.gone.add(c)
+			sh.expired.add(c)
 		}
 		if i == 0 || c.Table != changes[i-1].Table || c.User != changes[i-1].User {
 			f = sh.feeds[feedKey{c.Table, c.User}]
@@ -95,13 +95,13 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 			continue
 		}
 		if f.job == nil {
-			f.job = &job{}
+			f.job = &feedJob{}
 			feeds = append(feeds, f)
 		}
 		f.job.changes = append(f.job.changes, c)
 		f.job.hasLargeRows = f.job.hasLargeRows || isLarge(c)
 	}
-	var jobs []*job
+	var jobs []*feedJob
 	for _, f := range feeds {
 		for _, g := range f.scanned {
 			if g.live > 0 {
@@ -120,7 +120,7 @@ func (sh *shard) begin(applied clock.Seq, changes []Change) []*job {
 }
 
 // addScan adds a group that any change may concern.
-func (j *job) addScan(g *groupJob) {
+func (j *feedJob) addScan(g *groupJob) {
 	j.groups = append(j.groups, g)
 	if !g.postponed {
 		j.groups[j.scans], j.groups[len(j.groups)-1] = g, j.groups[j.scans]
@@ -128,9 +128,9 @@ func (j *job) addScan(g *groupJob) {
 	}
 }
 
-// find looks up whom the changes concern. Who becomes live from here on has
+// findGroups looks up whom the changes concern. Who becomes live from here on has
 // read a view that holds them.
-func (sh *shard) find(jobs []*job) {
+func (sh *shard) findGroups(jobs []*feedJob) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for _, j := range jobs {
@@ -138,9 +138,9 @@ func (sh *shard) find(jobs []*job) {
 	}
 }
 
-// compose builds each group's events. A change is decoded once for all groups
+// buildEvents builds each group's events. A change is decoded once for all groups
 // of one schema version.
-func (j *job) compose(im *images) {
+func (j *feedJob) buildEvents(im *images) {
 	scans := j.groups[:j.scans]
 	var open []*groupJob // of the present commit
 	for i, c := range j.changes {
@@ -177,26 +177,26 @@ func (g *groupJob) add(im *images, last bool, budget *workBudget) {
 	if budget.left -= visitWork; g.err != nil || g.postponed {
 		return
 	}
-	if g.err = im.load(g.composer.query.Table); g.err != nil {
+	if g.err = im.load(g.builder.query.Table); g.err != nil {
 		return
 	}
-	if g.postponed = !budget.spend(evaluationWork(g.composer.query, im)); !g.postponed {
-		g.events, g.err = g.composer.add(g.events, im, last)
+	if g.postponed = !budget.spend(evaluationWork(g.builder.query, im)); !g.postponed {
+		g.events, g.err = g.builder.add(g.events, im, last)
 	}
 }
 
 func (g *groupJob) flush() {
 	if g.err == nil && !g.postponed {
-		g.events = g.composer.flush(g.events)
+		g.events = g.builder.flush(g.events)
 	}
 }
 
 // deliver appends the events to the backlogs of their groups, and returns whom
 // to wake and who ended.
-func (sh *shard) deliver(applied clock.Seq, jobs []*job) (wake, over []*Subscription) {
+func (sh *shard) deliver(applied clock.Seq, jobs []*feedJob) (wake, finished []*Subscription) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	sh.told = max(sh.told, applied)
+	sh.queuedSeq = max(sh.queuedSeq, applied)
 	for _, j := range jobs {
 		for _, g := range j.groups {
 			if g.postponed {
@@ -209,10 +209,10 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*job) (wake, over []*Subscrip
 	for _, s := range wake {
 		if s.state == ended {
 			sh.removeLocked(s)
-			over = append(over, s)
+			finished = append(finished, s)
 		}
 	}
-	return wake, over
+	return wake, finished
 }
 
 // deliverLocked appends to wake those who had nothing to read before, and those
@@ -236,8 +236,8 @@ func (j *groupJob) deliverLocked(wake []*Subscription) []*Subscription {
 	newest := j.events[len(j.events)-1].Seq
 	for i := 0; i < g.live; {
 		s := g.subs[i]
-		idle := s.at == before
-		if s.checkLocked(added, newest) {
+		idle := s.queuePos == before
+		if s.enforceLimitsLocked(added, newest) {
 			i++
 		} else {
 			idle = true

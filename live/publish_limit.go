@@ -50,7 +50,7 @@ func (b *workBudget) spend(work int) bool {
 func (b *workBudget) exhausted() bool { return b.left < eventWork }
 
 // assignBudgets gives the jobs of each owner one budget.
-func assignBudgets(jobs []*job) {
+func assignBudgets(jobs []*feedJob) {
 	budgets := make(map[ident.UserID]*workBudget)
 	for _, j := range jobs {
 		owner := j.changes[0].User
@@ -85,7 +85,7 @@ func evaluationWork(q *predicate.Query, im *images) int {
 	return work
 }
 
-func (j *job) postponeAll() {
+func (j *feedJob) postponeAll() {
 	for _, g := range j.groups {
 		g.postponed = true
 	}
@@ -93,14 +93,14 @@ func (j *job) postponeAll() {
 
 // postponeLocked makes the live subscriptions of g read the job's changes from history, and appends
 // them to wake.
-func (j *job) postponeLocked(g *group, wake []*Subscription) []*Subscription {
+func (j *feedJob) postponeLocked(g *queryGroup, wake []*Subscription) []*Subscription {
 	for g.live > 0 {
 		s, from := g.subs[0], j.changes[0].Seq
 		if j.hasLargeRows {
 			s.largeRows.expected.Store(true)
 		}
-		if s.at.event != nil {
-			from = s.at.event.Seq
+		if s.queuePos.event != nil {
+			from = s.queuePos.event.Seq
 		}
 		s.fallBehindLocked(from)
 		wake = append(wake, s)

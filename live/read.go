@@ -24,8 +24,8 @@ func (e *GoneError) Error() string {
 	return "live: the table is no longer available: " + string(e.Reason)
 }
 
-// errGone ends a reading because its table was dropped.
-var errGone error = &GoneError{TableDropped}
+// errTableDropped ends a reading because its table was dropped.
+var errTableDropped error = &GoneError{TableDropped}
 
 // errTrimmed stops a reading because history does not reach back to it.
 var errTrimmed = errors.New("live: the required history has been trimmed")
@@ -34,28 +34,28 @@ var errTrimmed = errors.New("live: the required history has been trimmed")
 // low because a filter can be slow.
 const yieldEvery = 8
 
-// errCursor stops a resumption because its cursor is not of this history.
-var errCursor = errors.New("live: the cursor does not belong to this history")
+// errUnknownCursor stops a resumption because its cursor is not of this history.
+var errUnknownCursor = errors.New("live: the cursor does not belong to this history")
 
-// reading is one Poll's use of the store. It holds a view while it lasts.
-type reading struct {
-	sub     *Subscription
-	query   *predicate.Query
-	user    ident.UserID
-	rows    table.Table
-	view    *store.View
-	applied clock.Seq // what the view holds of the shard
-	expired clock.Seq // rows with a lower seq have expired
+// storeRead is one Poll's use of the store. It holds a view while it lasts.
+type storeRead struct {
+	sub          *Subscription
+	query        *predicate.Query
+	user         ident.UserID
+	rows         table.Table
+	view         *store.View
+	applied      clock.Seq // what the view holds of the shard
+	expiredBelow clock.Seq // rows with a lower seq have expired
 
 	work     workspace
 	rowsRead int64 // rows and changes
 }
 
-func (r *reading) images() images {
+func (r *storeRead) images() images {
 	return images{source: r.sub.hub.opts.Source, work: &r.work, owner: r.user}
 }
 
-func (r *reading) close() {
+func (r *storeRead) close() {
 	r.work.close()
 	r.view.Release()
 }
@@ -63,14 +63,15 @@ func (r *reading) close() {
 // read lets a subscription that is not live do a piece of its work, with no
 // lock held.
 func (s *Subscription) read(ctx context.Context, now state, most int) error {
-	if !s.hub.enter() {
+	if !s.hub.beginRead() {
 		return nil
 	}
 	defer s.hub.reads.Done()
-	return s.failed(ctx, s.withLargeRows(ctx, func() error { return s.readInTurn(ctx, now, most) }))
+	err := s.withLargeRows(ctx, func() error { return s.readWithSlot(ctx, now, most) })
+	return s.handleReadResult(ctx, err)
 }
 
-func (s *Subscription) readInTurn(ctx context.Context, now state, most int) error {
+func (s *Subscription) readWithSlot(ctx context.Context, now state, most int) error {
 	slot, err := s.hub.reading.Acquire(ctx, s.claim())
 	if err != nil {
 		return err
@@ -104,8 +105,8 @@ func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	return s.meter.Measure(ctx, work)
 }
 
-// failed does what an error of reading asks for, and returns ctx's.
-func (s *Subscription) failed(ctx context.Context, err error) error {
+// handleReadResult does what an error of reading asks for, and returns ctx's.
+func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	var gone *GoneError
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -118,10 +119,10 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	case errors.Is(err, errTrimmed):
 		s.restart(HistoryTrimmed)
 		return nil
-	case errors.Is(err, errCursor):
+	case errors.Is(err, errUnknownCursor):
 		s.restart(CursorUnknown)
 		return nil
-	case errors.Is(err, errSchema):
+	case errors.Is(err, errSchemaChanged):
 		s.finish(SchemaChanged, nil)
 	case errors.As(err, &gone):
 		s.finish(gone.Reason, nil)
@@ -133,12 +134,12 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	s.tellEndLocked()
+	s.emitEndLocked()
 	return nil
 }
 
 func (s *Subscription) readState(ctx context.Context, now state, most int, u *cost.Usage) error {
-	r, err := s.open(ctx)
+	r, err := s.openRead(ctx)
 	if err != nil {
 		return err
 	}
@@ -156,29 +157,30 @@ func (s *Subscription) readState(ctx context.Context, now state, most int, u *co
 	return r.replay(ctx, most)
 }
 
-// open begins a reading, which the caller must close.
-func (s *Subscription) open(ctx context.Context) (*reading, error) {
+// openRead begins a reading, which the caller must close.
+func (s *Subscription) openRead(ctx context.Context) (*storeRead, error) {
 	source, t := s.hub.opts.Source, s.group.query.Table
 	part, ok := source.Partition(t, s.shard.id)
 	if !ok {
-		return nil, errGone
+		return nil, errTableDropped
 	}
 	g := s.group
-	r := &reading{sub: s, user: g.key.feed.user, rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
+	r := &storeRead{sub: s, user: g.key.feed.user,
+		rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
 	r.query = r.work.open(ctx, s, g.query)
 	r.view, r.applied = source.View(s.shard.id)
-	r.expired = clock.ExpiredBelow(s.hub.opts.Now(), t.TTL)
+	r.expiredBelow = clock.ExpiredBelow(s.hub.opts.Now(), t.TTL)
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.shard.born == 0 {
-		s.shard.born = r.applied
+	if s.shard.firstViewSeq == 0 {
+		s.shard.firstViewSeq = r.applied
 	}
 	return r, nil
 }
 
-// covers returns errTrimmed unless the view still has every change after seq
+// checkHistory returns errTrimmed unless the view still has every change after seq
 // and every version that was current at it.
-func (r *reading) covers(seq clock.Seq) error {
+func (r *storeRead) checkHistory(seq clock.Seq) error {
 	floor, err := r.rows.HistoryFloor(r.view, r.user)
 	if err == nil && seq < floor {
 		err = errTrimmed
@@ -195,22 +197,22 @@ func (s *Subscription) restart(why ResyncReason) {
 
 func (s *Subscription) restartLocked(why ResyncReason) {
 	s.snap, s.held, s.round = newSnapshot(s.opts.LastRows), nil, nil
-	if s.sight != nil {
-		s.sight = &sight{}
+	if s.visible != nil {
+		s.visible = &visibleSet{}
 	}
 	s.opts.From = nil
 	s.out = append(s.out, Resync{Reason: why})
-	s.becomeLocked(loading, 0)
+	s.setStateLocked(loading, 0)
 }
 
-// become moves on to another state, unless the subscription has ended.
-func (s *Subscription) become(next state, pos clock.Seq) {
+// setState moves on to another state, unless the subscription has ended.
+func (s *Subscription) setState(next state, pos clock.Seq) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	s.becomeLocked(next, pos)
+	s.setStateLocked(next, pos)
 }
 
-func (s *Subscription) becomeLocked(next state, pos clock.Seq) {
+func (s *Subscription) setStateLocked(next state, pos clock.Seq) {
 	if s.state == ended {
 		return
 	}

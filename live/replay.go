@@ -12,62 +12,62 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// ctxEvery is the number of stored entries between two looks at the context.
-const ctxEvery = 256
+// checkContextEvery is the number of stored entries between two looks at the context.
+const checkContextEvery = 256
 
 // replay reads the next changes from history, until it has composed most
 // events or read enough, or has reached the end of its view. Where that is all
 // that was published, the subscription becomes live.
 //
 // When it fails, or ctx ends, nothing has changed and it is done again.
-func (r *reading) replay(ctx context.Context, most int) error {
+func (r *storeRead) replay(ctx context.Context, most int) error {
 	s := r.sub
 	s.shard.mu.Lock()
-	p := r.progress(s.pos)
-	p.composer.held = s.held
+	p := r.newProgress(s.pos)
+	p.builder.held = s.held
 	s.shard.mu.Unlock()
-	if err := r.covers(p.pos); err != nil {
+	if err := r.checkHistory(p.pos); err != nil {
 		return err
 	}
 	var err error
-	if p.gone, err = r.expiries(p.pos); err != nil {
+	if p.expired, err = r.expiredAfter(p.pos); err != nil {
 		return err
 	}
-	if err := r.follow(ctx, p, most); err != nil {
+	if err := r.replayChanges(ctx, p, most); err != nil {
 		return err
 	}
 	for _, e := range p.events {
-		s.tell(e)
+		s.emit(e)
 	}
-	s.held = p.composer.held
-	if s.sight.lost() {
+	s.held = p.builder.held
+	if s.visible.needsResync() {
 		s.restart(StateNotKept)
 		return nil
 	}
-	if p.whole {
-		s.settle(p.pos)
+	if p.caughtUp {
+		s.endCommit(p.pos)
 	}
-	s.advance(p.pos, p.whole)
+	s.advanceReplay(p.pos, p.caughtUp)
 	return nil
 }
 
-// progress is how far a replay has come.
-type progress struct {
-	composer composer
+// replayProgress is how far a replay has come.
+type replayProgress struct {
+	builder  eventBuilder
 	events   []*Event
-	pos      clock.Seq // every change up to it was given to composer
-	whole    bool      // that is all the view has
-	sight    *sight    // of the subscriber
-	gone     []goneRow // after pos
+	pos      clock.Seq    // every change up to it was given to composer
+	caughtUp bool         // that is all the view has
+	visible  *visibleSet  // of the subscriber
+	expired  []expiredRow // after pos
 }
 
-func (r *reading) progress(pos clock.Seq) *progress {
-	s := r.sub.sight
-	return &progress{composer: composer{query: r.query, keyed: s != nil}, pos: pos, sight: s}
+func (r *storeRead) newProgress(pos clock.Seq) *replayProgress {
+	builder := eventBuilder{query: r.query, needsRowKeys: r.sub.visible != nil}
+	return &replayProgress{builder: builder, pos: pos, visible: r.sub.visible}
 }
 
-// follow gives the changes after p.pos to p.composer.
-func (r *reading) follow(ctx context.Context, p *progress, most int) (err error) {
+// replayChanges gives the changes after p.pos to p.composer.
+func (r *storeRead) replayChanges(ctx context.Context, p *replayProgress, most int) (err error) {
 	opts := &r.sub.hub.opts
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, p.pos)
@@ -86,17 +86,17 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 			break
 		}
 		r.rowsRead++
-		told := len(p.events)
-		if err := p.remove(&im, seq); err != nil {
+		before := len(p.events)
+		if err := p.addExpired(&im, seq); err != nil {
 			return err
 		}
-		if err := p.take(changes, &im); err != nil {
+		if err := p.addChange(changes, &im); err != nil {
 			return err
 		}
 		if im.hasRedactedAuthor(r.query.Table) {
 			return errTrimmed
 		}
-		for _, e := range p.events[told:] {
+		for _, e := range p.events[before:] {
 			bytes += e.size
 		}
 		if n >= opts.ScanRows || len(p.events) >= most || bytes >= opts.TakeBytes ||
@@ -107,15 +107,15 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 	if err := changes.Err(); err != nil {
 		return err
 	}
-	if err := p.remove(&im, clock.MaxSeq); err != nil {
+	if err := p.addExpired(&im, clock.MaxSeq); err != nil {
 		return err
 	}
-	p.events = p.composer.flush(p.events)
-	p.pos, p.whole = max(p.pos, r.applied), true
+	p.events = p.builder.flush(p.events)
+	p.pos, p.caughtUp = max(p.pos, r.applied), true
 	return nil
 }
 
-func (p *progress) take(changes *table.Changes, im *images) error {
+func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	e := changes.Entry()
 	before, after, err := changes.Images()
 	if err != nil {
@@ -129,11 +129,11 @@ func (p *progress) take(changes *table.Changes, im *images) error {
 		after = nil
 	}
 	expired := false
-	if v := p.sight; v != nil {
-		if len(p.gone) > 0 && p.gone[0].seq == e.Seq { // a row had expired that it replaces
-			g := &p.gone[0]
-			if p.gone = p.gone[1:]; v.has(g) {
-				before, expired = &g.old, true
+	if v := p.visible; v != nil {
+		if len(p.expired) > 0 && p.expired[0].seq == e.Seq { // a row had expired that it replaces
+			x := &p.expired[0]
+			if p.expired = p.expired[1:]; v.has(x) {
+				before, expired = &x.old, true
 			}
 		}
 		if before != nil && v.lacks(before.Seq) {
@@ -145,39 +145,39 @@ func (p *progress) take(changes *table.Changes, im *images) error {
 	}
 	im.set(e.Seq, before, after)
 	im.pk, im.expired = e.PK, expired
-	p.events, err = p.composer.add(p.events, im, e.Last)
+	p.events, err = p.builder.add(p.events, im, e.Last)
 	p.pos = e.Seq
 	return err
 }
 
-// remove tells of the rows that had expired and were removed before seq.
-func (p *progress) remove(im *images, seq clock.Seq) (err error) {
-	for ; err == nil && len(p.gone) > 0 && p.gone[0].seq < seq; p.gone = p.gone[1:] {
-		g := &p.gone[0]
-		p.pos = g.seq
-		old := &g.old
-		if !g.removed || !p.sight.has(g) {
-			old, p.sight.passed = nil, true
+// addExpired tells of the rows that had expired and were removed before seq.
+func (p *replayProgress) addExpired(im *images, seq clock.Seq) (err error) {
+	for ; err == nil && len(p.expired) > 0 && p.expired[0].seq < seq; p.expired = p.expired[1:] {
+		x := &p.expired[0]
+		p.pos = x.seq
+		old := &x.old
+		if !x.removed || !p.visible.has(x) {
+			old, p.visible.skippedRemoval = nil, true
 		}
-		im.set(g.seq, old, nil)
-		im.pk, im.expired = g.pk, true
-		p.events, err = p.composer.add(p.events, im, g.last)
+		im.set(x.seq, old, nil)
+		im.pk, im.expired = x.pk, true
+		p.events, err = p.builder.add(p.events, im, x.last)
 	}
 	return err
 }
 
-// present returns r unless it is a tombstone.
-func present(r *row.Record) *row.Record {
+// unlessDeleted returns r unless it is a tombstone.
+func unlessDeleted(r *row.Record) *row.Record {
 	if r == nil || r.Deleted {
 		return nil
 	}
 	return r
 }
 
-// advance notes that history was read up to pos. When that was the whole of a
+// advanceReplay notes that history was read up to pos. When that was the whole of a
 // view and nothing newer was published since, Publish takes over: it has the
 // same lock when it looks for whom to tell.
-func (s *Subscription) advance(pos clock.Seq, whole bool) {
+func (s *Subscription) advanceReplay(pos clock.Seq, whole bool) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	if s.state == ended {
@@ -185,37 +185,37 @@ func (s *Subscription) advance(pos clock.Seq, whole bool) {
 	}
 	s.state, s.pos = lagging, pos
 	if whole && pos >= s.shard.published {
-		s.from = pos
-		if s.sight != nil {
-			s.sight.pages, s.sight.pageBytes = nil, 0
+		s.liveAfter = pos
+		if s.visible != nil {
+			s.visible.pages, s.visible.pageBytes = nil, 0
 		}
-		s.group.enter(s)
+		s.group.makeLive(s)
 	}
 }
 
 // resume checks the cursor that the subscriber brought and goes on behind it.
-func (r *reading) resume(ctx context.Context) error {
+func (r *storeRead) resume(ctx context.Context) error {
 	s := r.sub
 	from := *s.opts.From
 	start := max(from, s.known.Last) // beyond the cursor in the middle of a commit
 	if start > r.applied {
-		return errCursor
+		return errUnknownCursor
 	}
 	err := s.hub.opts.Source.Covered(r.query.Table, s.shard.id, r.user, from)
 	if fault.Is(err, fault.CursorTooOld) {
-		return errCursor
+		return errUnknownCursor
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.covers(from); err != nil {
+	if err := r.checkHistory(from); err != nil {
 		return err
 	}
-	if err := r.heard(from); err != nil {
+	if err := r.checkExpiriesKnown(from); err != nil {
 		return err
 	}
 	if ok, err := s.allowsCursor(from); !ok {
-		return cmp.Or(err, errCursor)
+		return cmp.Or(err, errUnknownCursor)
 	}
 	if start == from {
 		if start, err = r.commitStart(ctx, from); err != nil {
@@ -223,26 +223,26 @@ func (r *reading) resume(ctx context.Context) error {
 		}
 	}
 	s.snap = nil
-	if s.sight != nil && s.sight.aged == 0 { // else it goes on after another
-		s.sight.had, s.sight.aged = start, r.expired
+	if s.visible != nil && s.visible.expiredBelow == 0 { // else it goes on after another
+		s.visible.resumeSeq, s.visible.expiredBelow = start, r.expiredBelow
 		if r.query.Table.TTL > 0 {
-			r.resumed(from)
+			r.recordResume(from)
 			if err := r.hideExpired(from); err != nil {
 				return err
 			}
 		}
 	}
-	if !s.quiet {
+	if !s.silentResume {
 		s.out = append(s.out, Batch{Status: Ready, LastSeq: start})
 	}
-	s.become(lagging, start)
+	s.setState(lagging, start)
 	return nil
 }
 
 // commitStart returns where to go on after a cursor: at the cursor, or, when
 // the query has more to tell of the commit that the cursor is in, before that
 // commit. What history still has of the commit is told again then.
-func (r *reading) commitStart(ctx context.Context, from clock.Seq) (start clock.Seq, err error) {
+func (r *storeRead) commitStart(ctx context.Context, from clock.Seq) (start clock.Seq, err error) {
 	it := r.view.Scan(r.rows.Part, store.Range{
 		Lo: row.ChangeKey(r.user, 0), Hi: row.ChangeKey(r.user, from+1), Reverse: true,
 	})
@@ -253,7 +253,7 @@ func (r *reading) commitStart(ctx context.Context, from clock.Seq) (start clock.
 	}()
 	inside := false
 	for n := 1; it.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%checkContextEvery == 0 && ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
 		seq, last, err := splitChange(it)
@@ -265,7 +265,7 @@ func (r *reading) commitStart(ctx context.Context, from clock.Seq) (start clock.
 		case last:
 			return seq, nil
 		case !inside:
-			more, err := r.moreToTell(ctx, from)
+			more, err := r.commitHasMoreEvents(ctx, from)
 			if err != nil || !more {
 				return from, err
 			}
@@ -286,10 +286,10 @@ func splitChange(it store.Iterator) (seq clock.Seq, last bool, err error) {
 	return seq, c.Last, err
 }
 
-// moreToTell reports whether the rest of the commit after seq concerns the
+// commitHasMoreEvents reports whether the rest of the commit after seq concerns the
 // query.
-func (r *reading) moreToTell(ctx context.Context, seq clock.Seq) (more bool, err error) {
-	p := r.progress(seq)
+func (r *storeRead) commitHasMoreEvents(ctx context.Context, seq clock.Seq) (more bool, err error) {
+	p := r.newProgress(seq)
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, seq)
 	defer func() {
@@ -301,10 +301,10 @@ func (r *reading) moreToTell(ctx context.Context, seq clock.Seq) (more bool, err
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
-		if err := p.take(changes, &im); err != nil {
+		if err := p.addChange(changes, &im); err != nil {
 			return false, err
 		}
-		if p.composer.held != nil || len(p.events) > 0 {
+		if p.builder.held != nil || len(p.events) > 0 {
 			return true, nil
 		}
 		if changes.Entry().Last {

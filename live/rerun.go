@@ -28,24 +28,26 @@ const entryOverhead = 160
 // Options.RerunTimeout.
 const rerunStretch = 5
 
-// keep implements keeper.
-func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
-	run := k.begin(g)
-	limited, cancel := g.hub.withRerunTimeout(ctx)
+// maintain implements keeper.
+func (m *rerun) maintain(
+	ctx context.Context, rr *resultRead, _ clock.Seq, _ int,
+) ([]*entry, bool, error) {
+	run := m.begin(rr)
+	limited, cancel := rr.hub.withRerunTimeout(ctx)
 	defer cancel()
-	columns, err := g.rerun.Run(limited, g.view, run.add)
+	columns, err := rr.rerun.Run(limited, rr.view, run.add)
 	switch {
 	case err != nil:
-		return nil, false, g.hub.rerunError(ctx, limited, err)
-	case !sameColumns(columns, g.query.Columns):
-		return nil, false, errSchema
+		return nil, false, rr.hub.rerunError(ctx, limited, err)
+	case !sameColumns(columns, rr.query.Columns):
+		return nil, false, errSchemaChanged
 	}
-	k.entries = run.now
+	m.entries = run.now
 	return run.entries, false, nil
 }
 
-func (k *rerun) begin(g *glance) *running {
-	return &running{query: g.query, hub: g.hub, memory: g.memory, before: k.entries,
+func (m *rerun) begin(rr *resultRead) *rerunCollector {
+	return &rerunCollector{query: rr.query, hub: rr.hub, memory: rr.memory, before: m.entries,
 		now: make(map[string]*entry)}
 }
 
@@ -104,8 +106,8 @@ func equalColumns(a, b []result.Column) bool {
 	})
 }
 
-// running collects the rows of one run.
-type running struct {
+// rerunCollector collects the rows of one run.
+type rerunCollector struct {
 	query       *predicate.Query
 	hub         *Hub
 	memory      *memory.Account
@@ -115,7 +117,7 @@ type running struct {
 	id          []byte
 }
 
-func (r *running) add(row []value.Value) error {
+func (r *rerunCollector) add(row []value.Value) error {
 	if r.size.add(row); r.size.exceeds(&r.hub.opts) {
 		return resultTooLarge(&r.hub.opts)
 	}
@@ -154,7 +156,7 @@ func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 
 // identify writes what tells a row from the others: its key, or all of it, and
 // a number where there are several alike.
-func (r *running) identify(row []value.Value) {
+func (r *rerunCollector) identify(row []value.Value) {
 	r.id = appendRowIdentity(r.id[:0], r.query, row)
 	n := len(r.id)
 	for repeat := 1; r.now[string(r.id)] != nil; repeat++ {

@@ -28,12 +28,12 @@ func splitUpdate(q *predicate.Query, im *images, update *Event) (
 	if err != nil {
 		return nil, nil, err
 	}
-	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, row: im.seq, old: update.old,
+	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, rowSeq: im.seq, oldSeq: update.oldSeq,
 		Columns: q.Columns}
 	removal.setOld(q, im.before, old, nil)
 	removal.detach(im)
 	removal.measure()
-	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, row: im.seq, old: update.old,
+	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, rowSeq: im.seq, oldSeq: update.oldSeq,
 		Columns: q.Columns}
 	insert.Rows = append(insert.Rows, now)
 	insert.measure()

@@ -61,8 +61,8 @@ type entry struct {
 
 func (e *entry) same(o *entry) bool { return e == o || e.id == o.id && equal(e.row, o.row) }
 
-// all is a size without a bound.
-const all = math.MaxInt
+// unlimited is a size without a bound.
+const unlimited = math.MaxInt
 
 // shown returns the entries that a subscription of size rows is shown.
 func (v *version) shown(skip, size int) []*entry {
@@ -70,22 +70,22 @@ func (v *version) shown(skip, size int) []*entry {
 	return v.entries[from : from+min(size, len(v.entries)-from)]
 }
 
-// keeper is how the result of one kind of query is kept up to date. It is used
+// maintainer is how the result of one kind of query is kept up to date. It is used
 // by one goroutine at a time.
-type keeper interface {
-	// keep returns the entries of the result in g's view, up to most of them,
+type maintainer interface {
+	// maintain returns the entries of the result in g's view, up to most of them,
 	// and whether there are others behind. since is the seq of the view of the
 	// call before; 0 for none, and after a call that failed. The slice is not
 	// changed afterwards.
-	keep(ctx context.Context, g *glance, since clock.Seq, most int) (
+	maintain(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 		entries []*entry, more bool, err error)
 }
 
-// keptResult is the result of one query over the rows of one user or group.
-type keptResult struct {
+// materializedResult is the result of one query over the rows of one user or group.
+type materializedResult struct {
 	hub   *Hub
 	shard *shard
-	group *group
+	group *queryGroup
 	query *predicate.Query
 	user  ident.UserID
 	diff  differ
@@ -96,47 +96,47 @@ type keptResult struct {
 
 	memory memory.Account // see memory_result.go; closed when the last subscription ends
 
-	// turn is held by who brings the result up to date, and guards these.
-	turn   chan struct{}
-	keeper keeper
-	rerun  *predicate.Rerun // of the subscriber who holds turn, or of query
-	since  clock.Seq        // of the keeper
-	most   int              // entries that were asked for
-	prev   *version
-	cur    *version
-	made   time.Time // when cur was found to be the result at pos
-	step   []*Event  // from prev to cur, nil until somebody asks
-	sweep  uint64    // number of calls of retainedSize
+	// updateLock is held by who brings the result up to date, and guards these.
+	updateLock chan struct{}
+	maintainer maintainer
+	rerun      *predicate.Rerun // of the subscriber who holds turn, or of query
+	since      clock.Seq        // of the keeper
+	maxEntries int              // entries that were asked for
+	prev       *version
+	cur        *version
+	updatedAt  time.Time // when cur was found to be the result at pos
+	lastDiff   []*Event  // from prev to cur, nil until somebody asks
+	sweep      uint64    // number of calls of retainedSize
 
 	hasAppends bool // see result_append.go; guarded by turn
 
-	// For a query over ns.@members.t; see members.go. shard.mu guards members, turn the others.
+	// For a query over ns.@members.t; see member_tables.go. shard.mu guards members, turn the others.
 	members       memberChanges
 	ownSeq        clock.Seq // of the last update
 	touchedBefore clock.Seq // touched, when the last update began
 
 	// Guarded by shard.mu.
-	pos     clock.Seq // cur is the result at it; 0 for no cur
-	touched clock.Seq // of the last commit that changed a followed table
-	resting bool      // it was run a moment ago
-	rest    *time.Timer
+	pos        clock.Seq // cur is the result at it; 0 for no cur
+	touched    clock.Seq // of the last commit that changed a followed table
+	paused     bool      // it was run a moment ago
+	pauseTimer *time.Timer
 }
 
-func newResult(h *Hub, sh *shard, g *group) *keptResult {
-	r := &keptResult{hub: h, shard: sh, group: g, query: g.query, user: g.key.feed.user, size: all,
-		turn: make(chan struct{}, 1), diff: newDiffer(g.query)}
-	r.keeper = r.newKeeper()
+func newResult(h *Hub, sh *shard, g *queryGroup) *materializedResult {
+	r := &materializedResult{hub: h, shard: sh, group: g, query: g.query, user: g.key.feed.user,
+		size: unlimited, updateLock: make(chan struct{}, 1), diff: newDiffer(g.query)}
+	r.maintainer = r.newMaintainer()
 	if w := g.query.Window; w != nil {
 		r.skip, r.size = w.Offset, w.Limit
-	} else if k, ok := r.keeper.(*incremental); ok {
-		r.skip, r.size = k.skip, k.limit
+	} else if m, ok := r.maintainer.(*incremental); ok {
+		r.skip, r.size = m.skip, m.limit
 	}
 	r.memory.OpenLive(h.opts.Memory, memory.Payer{})
-	r.most = r.bound(r.size)
+	r.maxEntries = r.entriesFor(r.size)
 	return r
 }
 
-func (r *keptResult) newKeeper() keeper {
+func (r *materializedResult) newMaintainer() maintainer {
 	switch r.query.Kind() {
 	case predicate.WindowRows:
 		return &window{}
@@ -144,7 +144,7 @@ func (r *keptResult) newKeeper() keeper {
 		if r.query.Groups.Extremes != nil {
 			return &extremes{}
 		}
-		return &groups{}
+		return &aggregates{}
 	}
 	if incrementalPlan(r.query) != nil {
 		return newIncremental(r.query, &r.hub.opts)
@@ -152,66 +152,67 @@ func (r *keptResult) newKeeper() keeper {
 	return &rerun{}
 }
 
-// bound returns the entries that are needed to show size of them.
-func (r *keptResult) bound(size int) int { return addSaturating(r.skip, size) }
+// entriesFor returns the entries that are needed to show size of them.
+func (r *materializedResult) entriesFor(size int) int { return addSaturating(r.skip, size) }
 
-// answer is what a subscription is given of a result.
-type answer struct {
-	version *version
-	pos     clock.Seq // version is the result at it
-	events  []*Event  // from what the subscription had to version
-	made    time.Time // when the result was brought to pos
+// resultDelta is what a subscription is given of a result.
+type resultDelta struct {
+	version   *version
+	pos       clock.Seq // version is the result at it
+	events    []*Event  // from what the subscription had to version
+	updatedAt time.Time // when the result was brought to pos
 }
 
-// next brings the result up to date and tells the difference to what a
+// deltaFor brings the result up to date and tells the difference to what a
 // subscription of size rows has, nil for nothing. most is how many rows it
 // wants to be kept from now on.
-func (r *keptResult) next(
-	ctx context.Context, s *Subscription, told *version, size, most int,
-) (answer, error) {
+func (r *materializedResult) deltaFor(
+	ctx context.Context, s *Subscription, base *version, size, most int,
+) (resultDelta, error) {
 	// A member's first version must not have rows that were deleted before they joined.
-	first := told == nil && s.sharesGroupResult()
-	most = r.bound(most)
-	slot, err := r.takeTurn(ctx, s, func() bool { return most > r.most || first || !r.rests() })
+	first := base == nil && s.sharesGroupResult()
+	most = r.entriesFor(most)
+	outdated := func() bool { return most > r.maxEntries || first || !r.canSkipUpdate() }
+	slot, err := r.lockForUpdate(ctx, s, outdated)
 	if err != nil {
-		return answer{}, err
+		return resultDelta{}, err
 	}
-	defer func() { <-r.turn }()
+	defer func() { <-r.updateLock }()
 	defer slot.Release()
 	if slot.Held() {
 		r.memory.Transfer(s.payer)
-		r.rerun = cmp.Or(s.kept.ownRerun, r.query.Rerun)
-		err := r.refresh(ctx, s, max(most, r.most), first)
-		if err != nil && most < r.most && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) &&
+		r.rerun = cmp.Or(s.resultSub.ownRerun, r.query.Rerun)
+		err := r.refresh(ctx, s, max(most, r.maxEntries), first)
+		if err != nil && most < r.maxEntries && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) &&
 			!errors.Is(err, errLargeRow) {
 			// The cause may lie in the rows that another subscriber has added to the window.
 			err = r.refresh(ctx, s, most, first)
 		}
 		if err != nil {
-			return answer{}, err
+			return resultDelta{}, err
 		}
 		if err := r.memory.CheckUntrusted(s.payer); err != nil {
-			return answer{}, err
+			return resultDelta{}, err
 		}
 	}
-	a := answer{version: r.cur, made: r.made}
+	d := resultDelta{version: r.cur, updatedAt: r.updatedAt}
 	r.shard.mu.Lock()
-	a.pos = r.pos
-	toldAt := s.kept.pos
+	d.pos = r.pos
+	baseSeq := s.resultSub.pos
 	r.shard.mu.Unlock()
-	a.events, err = r.changes(ctx, told, toldAt, size)
-	return a, err
+	d.events, err = r.changes(ctx, base, baseSeq, size)
+	return d, err
 }
 
-// takeTurn takes r.turn and, if the result is outdated then, one of the subscriber's slots for
+// lockForUpdate takes r.turn and, if the result is outdated then, one of the subscriber's slots for
 // computing it. It does not hold the turn while it waits for the slot, or else one member's slow
 // queries would delay a result for everybody who shares it.
-func (r *keptResult) takeTurn(ctx context.Context, s *Subscription, outdated func() bool) (
-	slot fair.Slot, err error,
-) {
+func (r *materializedResult) lockForUpdate(
+	ctx context.Context, s *Subscription, outdated func() bool,
+) (slot fair.Slot, err error) {
 	for {
 		select {
-		case r.turn <- struct{}{}:
+		case r.updateLock <- struct{}{}:
 		case <-ctx.Done():
 			slot.Release()
 			return slot, ctx.Err()
@@ -226,87 +227,89 @@ func (r *keptResult) takeTurn(ctx context.Context, s *Subscription, outdated fun
 		if slot.Held() {
 			return slot, nil
 		}
-		<-r.turn
+		<-r.updateLock
 		if slot, err = r.hub.computing.Acquire(ctx, s.claim()); err != nil {
 			return slot, err
 		}
 	}
 }
 
-// rests reports whether the present version is to be told as it is: nothing
+// canSkipUpdate reports whether the present version is to be told as it is: nothing
 // has happened since, or it is too early to look again.
-func (r *keptResult) rests() bool {
+func (r *materializedResult) canSkipUpdate() bool {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
-	return r.cur != nil && (r.resting || r.touched <= r.pos)
+	return r.cur != nil && (r.paused || r.touched <= r.pos)
 }
 
 // refresh makes the version of the present view, with up to most entries. The subscriber s is
 // charged for the time. Unless first is set, another view that has all published changes will do.
-func (r *keptResult) refresh(ctx context.Context, s *Subscription, most int, first bool) error {
+func (r *materializedResult) refresh(
+	ctx context.Context, s *Subscription, most int, first bool,
+) error {
 	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
 		return r.update(ctx, s, most, first, usage)
 	})
 }
 
 // update does the work of refresh.
-func (r *keptResult) update(
+func (r *materializedResult) update(
 	ctx context.Context, s *Subscription, most int, first bool, usage *cost.Usage,
 ) error {
-	if k, ok := r.keeper.(*incremental); ok {
-		k.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
+	if m, ok := r.maintainer.(*incremental); ok {
+		m.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
 	}
 	members := r.takeMemberChanges()
 	r.shard.mu.Lock()
-	needed, endsRest := r.touched, r.resting && r.touched > r.pos
+	needed, endsPause := r.touched, r.paused && r.touched > r.pos
 	r.shard.mu.Unlock()
-	g, err := r.openFor(ctx, s)
+	rr, err := r.openFor(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer g.close()
-	if k, ok := r.keeper.(*incremental); ok {
-		k.plan = g.work.plan(r.rerun.Incremental)
+	defer rr.close()
+	if m, ok := r.maintainer.(*incremental); ok {
+		m.plan = rr.work.plan(r.rerun.Incremental)
 	}
-	g.rerun = r.rerun
-	g.members = members
+	rr.rerun = r.rerun
+	rr.members = members
 	if !first {
-		g.family, g.needed = r.family, needed
+		rr.family, rr.needed = r.family, needed
 	}
-	entries, more, err := r.keeper.keep(ctx, g, r.since, most)
-	usage.RowsRead += g.rowsRead
+	entries, more, err := r.maintainer.maintain(ctx, rr, r.since, most)
+	usage.RowsRead += rr.rowsRead
 	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead) // the others were already there
 	if err != nil {
-		r.keeper, r.since = r.newKeeper(), 0
-		if k, ok := r.keeper.(*incremental); ok && r.cur != nil && k.plan.Total == nil {
-			k.rows = r.cur.entries // for reuse, so that the next subscriber is not charged twice
+		r.maintainer, r.since = r.newMaintainer(), 0
+		if m, ok := r.maintainer.(*incremental); ok && r.cur != nil && m.plan.Total == nil {
+			m.rows = r.cur.entries // for reuse, so that the next subscriber is not charged twice
 		}
 		r.memory.Set(r.retainedSize())
 		return err
 	}
-	r.since, r.most, r.made = g.applied, most, r.hub.opts.Now()
-	r.become(r.nextSeq(g), entries, more)
+	r.since, r.maxEntries, r.updatedAt = rr.applied, most, r.hub.opts.Now()
+	r.setVersion(r.nextSeq(rr), entries, more)
 	r.memory.Set(r.retainedSize())
-	if endsRest { // wakeUp will find nothing left to do
+	if endsPause { // wakeUp will find nothing left to do
 		r.notifyAll()
 	}
 	return nil
 }
 
 // notifyAll makes all subscriptions poll for a new version.
-func (r *keptResult) notifyAll() {
+func (r *materializedResult) notifyAll() {
 	r.shard.mu.Lock()
-	wake := r.stirLocked(nil)
+	wake := r.markSubscribersLocked(nil)
 	r.shard.mu.Unlock()
 	for _, s := range wake {
 		s.notify()
 	}
 }
 
-func (r *keptResult) become(seq clock.Seq, entries []*entry, more bool) {
+func (r *materializedResult) setVersion(seq clock.Seq, entries []*entry, more bool) {
 	if r.cur == nil || r.cur.more != more ||
 		!slices.EqualFunc(r.cur.entries, entries, (*entry).same) {
-		r.prev, r.step = r.cur, nil
+		r.prev, r.lastDiff = r.cur, nil
 		r.cur = &version{seq: seq, entries: entries, more: more}
 	}
 	r.shard.mu.Lock()
@@ -314,30 +317,30 @@ func (r *keptResult) become(seq clock.Seq, entries []*entry, more bool) {
 	r.pos = seq
 	r.keepTouchedLocked()
 	if r.ranWhole() && r.hub.opts.RerunInterval > 0 && len(r.group.subs) > 0 {
-		if r.rest != nil { // LoadOlder does not wait for the previous rest to end
-			r.rest.Stop()
+		if r.pauseTimer != nil { // LoadOlder does not wait for the previous rest to end
+			r.pauseTimer.Stop()
 		}
-		r.resting = true
-		r.rest = time.AfterFunc(r.hub.opts.RerunInterval, r.wakeUp)
+		r.paused = true
+		r.pauseTimer = time.AfterFunc(r.hub.opts.RerunInterval, r.endPause)
 	}
 }
 
 // ranWhole reports whether the last refresh ran the whole statement of a re-evaluated query.
-func (r *keptResult) ranWhole() bool {
-	if k, ok := r.keeper.(*incremental); ok {
-		return k.ranWhole
+func (r *materializedResult) ranWhole() bool {
+	if m, ok := r.maintainer.(*incremental); ok {
+		return m.ranWhole
 	}
 	return r.query.Rerun != nil
 }
 
-// wakeUp ends the rest after a run. What happened meanwhile is told now.
-func (r *keptResult) wakeUp() {
-	if !r.hub.enter() {
+// endPause ends the rest after a run. What happened meanwhile is told now.
+func (r *materializedResult) endPause() {
+	if !r.hub.beginRead() {
 		return
 	}
 	defer r.hub.reads.Done()
 	r.shard.mu.Lock()
-	r.resting = false
+	r.paused = false
 	outdated := r.touched > r.pos
 	r.shard.mu.Unlock()
 	if outdated {
@@ -345,12 +348,12 @@ func (r *keptResult) wakeUp() {
 	}
 }
 
-// stirLocked marks the subscriptions that follow as behind, and appends those
+// markSubscribersLocked marks the subscriptions that follow as behind, and appends those
 // that were not.
-func (r *keptResult) stirLocked(wake []*Subscription) []*Subscription {
+func (r *materializedResult) markSubscribersLocked(wake []*Subscription) []*Subscription {
 	for _, s := range r.group.subs {
-		if s.state == following && !s.kept.behind {
-			s.kept.behind = true
+		if s.state == liveResult && !s.resultSub.outdated {
+			s.resultSub.outdated = true
 			wake = append(wake, s)
 		}
 	}
@@ -358,34 +361,34 @@ func (r *keptResult) stirLocked(wake []*Subscription) []*Subscription {
 }
 
 // changes returns the events from told, which was the result at toldAt, to the present version.
-func (r *keptResult) changes(ctx context.Context, told *version, toldAt clock.Seq, size int) (
-	[]*Event, error,
-) {
+func (r *materializedResult) changes(
+	ctx context.Context, base *version, baseSeq clock.Seq, size int,
+) ([]*Event, error) {
 	switch {
-	case told == nil || told == r.cur:
+	case base == nil || base == r.cur:
 		return nil, nil
-	case told == r.prev && size == r.size && r.step != nil:
-		return r.step, nil
+	case base == r.prev && size == r.size && r.lastDiff != nil:
+		return r.lastDiff, nil
 	}
-	events, err := r.makeEvents(ctx, told, toldAt, size)
-	if told == r.prev && size == r.size {
-		r.step = events
+	events, err := r.makeEvents(ctx, base, baseSeq, size)
+	if base == r.prev && size == r.size {
+		r.lastDiff = events
 	}
 	return events, err
 }
 
-func (r *keptResult) makeEvents(ctx context.Context, told *version, toldAt clock.Seq, size int) (
-	[]*Event, error,
-) {
-	moves := r.diff.moves(told.shown(r.skip, size), r.cur.shown(r.skip, size))
+func (r *materializedResult) makeEvents(
+	ctx context.Context, base *version, baseSeq clock.Seq, size int,
+) ([]*Event, error) {
+	moves := r.diff.moves(base.shown(r.skip, size), r.cur.shown(r.skip, size))
 	events := make([]*Event, 0, len(moves))
 	if len(moves) == 0 {
 		return events, nil
 	}
-	if err := r.markAppends(ctx, moves, told, toldAt); err != nil {
+	if err := r.markAppends(ctx, moves, base, baseSeq); err != nil {
 		return nil, err
 	}
-	before := max(told.seq, toldAt)
+	before := max(base.seq, baseSeq)
 	if shared := r.sharedEvents(moves, before); shared != nil {
 		return shared, nil
 	}
@@ -402,18 +405,18 @@ func (r *keptResult) makeEvents(ctx context.Context, told *version, toldAt clock
 	return events, nil
 }
 
-// glance is one look at the store on behalf of a result. It holds a view.
-type glance struct {
-	hub     *Hub
-	query   *predicate.Query
-	user    ident.UserID
-	shard   ident.ShardID
-	rows    table.Table // of query.Table
-	view    *store.View
-	applied clock.Seq       // what the view holds of the shard
-	expired clock.Seq       // rows of query.Table with a lower seq have expired
-	memory  *memory.Account // of the result
-	work    workspace       // zero unless openFor has made the glance
+// resultRead is one look at the store on behalf of a result. It holds a view.
+type resultRead struct {
+	hub          *Hub
+	query        *predicate.Query
+	user         ident.UserID
+	shard        ident.ShardID
+	rows         table.Table // of query.Table
+	view         *store.View
+	applied      clock.Seq       // what the view holds of the shard
+	expiredBelow clock.Seq       // rows of query.Table with a lower seq have expired
+	memory       *memory.Account // of the result
+	work         workspace       // zero unless openFor has made the glance
 
 	rowsRead int64 // apart from those that the query engine reads
 
@@ -431,38 +434,38 @@ type glance struct {
 
 // openFor returns a glance that may decode rows and evaluate the query, at the cost of s. The
 // caller must close it.
-func (r *keptResult) openFor(ctx context.Context, s *Subscription) (*glance, error) {
-	g, err := r.open()
+func (r *materializedResult) openFor(ctx context.Context, s *Subscription) (*resultRead, error) {
+	rr, err := r.open()
 	if err == nil {
-		g.query = g.work.open(ctx, s, r.query)
+		rr.query = rr.work.open(ctx, s, r.query)
 	}
-	return g, err
+	return rr, err
 }
 
-func (g *glance) images() images {
-	return images{source: g.hub.opts.Source, work: &g.work, owner: g.user}
+func (rr *resultRead) images() images {
+	return images{source: rr.hub.opts.Source, work: &rr.work, owner: rr.user}
 }
 
-func (g *glance) close() {
-	g.work.close()
-	g.view.Release()
+func (rr *resultRead) close() {
+	rr.work.close()
+	rr.view.Release()
 }
 
-func (r *keptResult) open() (*glance, error) {
+func (r *materializedResult) open() (*resultRead, error) {
 	source, t := r.hub.opts.Source, r.query.Table
 	part, ok := source.Partition(t, r.shard.id)
 	if !ok {
-		return nil, errGone
+		return nil, errTableDropped
 	}
-	g := &glance{hub: r.hub, query: r.query, user: r.user, shard: r.shard.id, memory: &r.memory,
+	rr := &resultRead{hub: r.hub, query: r.query, user: r.user, shard: r.shard.id, memory: &r.memory,
 		rows: table.Table{Part: part, Cold: r.hub.opts.Cold}}
-	g.view, g.applied = source.View(r.shard.id)
-	g.expired = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)
-	return g, nil
+	rr.view, rr.applied = source.View(r.shard.id)
+	rr.expiredBelow = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)
+	return rr, nil
 }
 
-// covers reports whether history has every change after seq.
-func (g *glance) covers(seq clock.Seq) (bool, error) {
-	floor, err := g.rows.HistoryFloor(g.view, g.user)
+// hasHistory reports whether history has every change after seq.
+func (rr *resultRead) hasHistory(seq clock.Seq) (bool, error) {
+	floor, err := rr.rows.HistoryFloor(rr.view, rr.user)
 	return err == nil && seq >= floor, err
 }

@@ -23,11 +23,11 @@ import (
 // markAppends sets move.appends where the moves from told, the result at toldAt, only append text.
 //
 // REQUIRES: the caller holds r.turn.
-func (r *keptResult) markAppends(
-	ctx context.Context, moves []move, told *version, toldAt clock.Seq,
+func (r *materializedResult) markAppends(
+	ctx context.Context, moves []move, base *version, baseSeq clock.Seq,
 ) (err error) {
 	// A rebuilt text may differ from the subscriber's, as with GROUP_CONCAT without ORDER BY.
-	if r.query.Window != nil || r.diff.whole || !r.diff.found || told.rebuilt {
+	if r.query.Window != nil || r.diff.wholeRows || !r.diff.hasKey || base.rebuilt {
 		return nil
 	}
 	for i := range moves {
@@ -35,7 +35,7 @@ func (r *keptResult) markAppends(
 			continue
 		}
 		if !r.hasAppends {
-			r.hasAppends, err = r.appendedSince(ctx, max(told.seq, toldAt))
+			r.hasAppends, err = r.appendedSince(ctx, max(base.seq, baseSeq))
 			if err != nil || !r.hasAppends {
 				return err
 			}
@@ -68,40 +68,42 @@ func (d *differ) grownColumn(m *move) int {
 // setComputedAppend makes e the event of a move that markAppends has marked.
 func (d *differ) setComputedAppend(e *Event, m *move) {
 	i, now := d.grownColumn(m), m.now.row
-	e.Append = appendTo(&d.columns[i], m.old.row[i], now[i])
+	e.Append = newAppend(&d.columns[i], m.old.row[i], now[i])
 	e.Columns = slices.Concat(d.columns[:i], d.columns[i+1:])
 	e.Rows = [][]value.Value{slices.Concat(now[:i], now[i+1:])}
 }
 
 // appendedSince reports whether history has an append to a followed table after a seq.
-func (r *keptResult) appendedSince(ctx context.Context, since clock.Seq) (bool, error) {
-	g, err := r.open()
+func (r *materializedResult) appendedSince(ctx context.Context, since clock.Seq) (bool, error) {
+	rr, err := r.open()
 	if err != nil {
 		return false, err
 	}
-	defer g.view.Release()
+	defer rr.view.Release()
 	for _, t := range r.query.Follows() {
 		if t.Kind == ddl.SystemTable {
 			continue
 		}
-		if found, err := g.hasAppend(ctx, t, since); found || err != nil {
+		if found, err := rr.hasAppend(ctx, t, since); found || err != nil {
 			return found, err
 		}
 	}
 	return false, nil
 }
 
-func (g *glance) hasAppend(ctx context.Context, t *ddl.Table, since clock.Seq) (_ bool, err error) {
-	rows, err := g.openTable(t)
+func (rr *resultRead) hasAppend(
+	ctx context.Context, t *ddl.Table, since clock.Seq,
+) (_ bool, err error) {
+	rows, err := rr.openTable(t)
 	if err != nil {
 		return false, err
 	}
-	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || since < floor {
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || since < floor {
 		return false, err
 	}
-	changes := rows.Changes(ctx, g.view, g.user, since)
+	changes := rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	for n := 0; n < g.hub.opts.ScanRows && changes.Next(); n++ {
+	for n := 0; n < rr.hub.opts.ScanRows && changes.Next(); n++ {
 		if changes.Entry().Op == row.Append {
 			return true, nil
 		}

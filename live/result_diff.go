@@ -16,19 +16,19 @@ type differ struct {
 	key     []result.Column // what identifies a row; none when only all of it does
 	inKey   []bool          // of columns: told by key already
 	ordered bool
-	// found says that the columns hold the key, so that subscribers can find a row
+	// hasKey says that the columns hold the key, so that subscribers can find a row
 	// that has moved. Where they don't, a row that moves goes and comes.
-	found bool
-	whole bool // as of predicate.Query
+	hasKey    bool
+	wholeRows bool // as of predicate.Query
 	// keyHidden is set if another column has the name of one in key, which is then left out.
 	keyHidden bool
-	folds     bool // a row's key may change its spelling
+	foldedKey bool // a row's key may change its spelling
 }
 
 func newDiffer(q *predicate.Query) differ {
-	d := differ{columns: q.Columns, inKey: make([]bool, len(q.Columns)), whole: q.Whole}
+	d := differ{columns: q.Columns, inKey: make([]bool, len(q.Columns)), wholeRows: q.Whole}
 	if q.Window != nil {
-		d.ordered, d.folds = true, q.Table.HasFoldedKey()
+		d.ordered, d.foldedKey = true, q.Table.HasFoldedKey()
 		for _, k := range q.Table.PrimaryKey {
 			c, _ := keyColumn(q, k)
 			d.key = append(d.key, c)
@@ -36,7 +36,7 @@ func newDiffer(q *predicate.Query) differ {
 		for i := range q.Columns {
 			d.inKey[i] = isKeyColumn(q, &q.Columns[i])
 		}
-		d.found, d.keyHidden = holdsKey(q), q.Shadowed != nil
+		d.hasKey, d.keyHidden = holdsKey(q), q.Shadowed != nil
 		return d
 	}
 	d.ordered = q.Rerun != nil && q.Rerun.Ordered
@@ -45,7 +45,7 @@ func newDiffer(q *predicate.Query) differ {
 			d.key, d.inKey[i] = append(d.key, c), true
 		}
 	}
-	d.found = len(d.key) > 0
+	d.hasKey = len(d.key) > 0
 	return d
 }
 
@@ -76,7 +76,7 @@ type move struct {
 
 // moves returns the steps from old to now: first what goes, then what comes.
 func (d *differ) moves(old, now []*entry) []move {
-	if d.folds {
+	if d.foldedKey {
 		if rest := withoutRespelled(old, now); len(rest) < len(old) {
 			return append(d.orderedMoves(old, rest), d.orderedMoves(rest, now)...)
 		}
@@ -148,7 +148,7 @@ func (d *differ) shiftMoves(old, now []*entry, head int) []move {
 	default:
 		return nil
 	}
-	if d.found && old[from].id == now[to].id {
+	if d.hasKey && old[from].id == now[to].id {
 		return []move{{old: old[from], now: now[to], at: head + to, moved: true}}
 	}
 	return []move{{old: old[from], at: head + from}, {now: now[to], at: head + to}}
@@ -175,7 +175,7 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 		was[at], list = old[i], append(list, at)
 	}
 	slices.Reverse(list)
-	still := staying(list, func(at int) bool { return was[at].same(now[at]) })
+	still := unmovedRows(list, func(at int) bool { return was[at].same(now[at]) })
 	at := 0 // behind the row before
 	for i, e := range now {
 		switch {
@@ -189,7 +189,7 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 				at--
 			}
 			list = slices.Insert(list, at, i)
-			if d.found {
+			if d.hasKey {
 				out = append(out, move{old: was[i], now: e, at: head + at, moved: true})
 			} else {
 				out = append(out, move{old: was[i], at: head + from}, move{now: e, at: head + at})
@@ -205,15 +205,15 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 	return out
 }
 
-// staying returns the rows of a list that need not move. Rows that are as they
+// unmovedRows returns the rows of a list that need not move. Rows that are as they
 // were are seldom out of order; then it is those that have changed that move.
-func staying(list []int, same func(at int) bool) map[int]bool {
+func unmovedRows(list []int, same func(at int) bool) map[int]bool {
 	next := make([]int, len(list)) // the first unchanged row from here on
 	after := math.MaxInt
 	for i := len(list) - 1; i >= 0; i-- {
 		if same(list[i]) {
 			if list[i] > after {
-				return rising(list)
+				return longestIncreasing(list)
 			}
 			after = list[i]
 		}
@@ -229,8 +229,8 @@ func staying(list []int, same func(at int) bool) map[int]bool {
 	return set
 }
 
-// rising returns a longest part of list that rises, as a set.
-func rising(list []int) map[int]bool {
+// longestIncreasing returns a longest part of list that rises, as a set.
+func longestIncreasing(list []int) map[int]bool {
 	before := make([]int, len(list)) // position of the one before in the best part
 	var ends []int                   // position of the least end of a part of each length
 	for i, n := range list {
@@ -281,14 +281,14 @@ func (d *differ) event(m *move, seq clock.Seq, why MatchReason) *Event {
 // setAppend makes e tell of text that was appended to a row that stays in its
 // place, and reports whether it is that.
 func (d *differ) setAppend(e *Event, m *move) bool {
-	if d.whole || !d.found || m.moved {
+	if d.wholeRows || !d.hasKey || m.moved {
 		return false
 	}
-	i := extended(d.columns, m.old.row, m.now.row, m.now.text, m.now.seq)
+	i := appendedColumn(d.columns, m.old.row, m.now.row, m.now.text, m.now.seq)
 	if i < 0 {
 		return false
 	}
-	e.Append = appendTo(&d.columns[i], m.old.row[i], m.now.row[i])
+	e.Append = newAppend(&d.columns[i], m.old.row[i], m.now.row[i])
 	columns, vals := slices.Clone(d.key), make([]value.Value, 0, len(d.key)+1)
 	for _, v := range m.now.key {
 		vals = append(vals, detached(v))

@@ -39,7 +39,7 @@ func TestDiffer_stepsLeadToTheOtherVersion(t *testing.T) {
 			pool[e.id] = e
 		}
 		now := entriesOf(pool, r)
-		for _, d := range []differ{{}, {ordered: true}, {ordered: true, found: true}} {
+		for _, d := range []differ{{}, {ordered: true}, {ordered: true, hasKey: true}} {
 			list := slices.Clone(old)
 			for _, m := range d.moves(old, now) {
 				list = take(t, d, list, m)
@@ -61,7 +61,7 @@ func take(t *testing.T, d differ, list []*entry, m move) []*entry {
 	t.Helper()
 	if m.old != nil {
 		from := slices.IndexFunc(list, func(e *entry) bool { return e.same(m.old) })
-		if from < 0 || d.ordered && (m.now == nil || !d.found) && from != m.at {
+		if from < 0 || d.ordered && (m.now == nil || !d.hasKey) && from != m.at {
 			t.Fatalf("the step is from %d, the row stands at %d", m.at, from)
 		}
 		list = slices.Delete(list, from, from+1)
@@ -83,7 +83,7 @@ func TestDiffer_movesAsFewAsPossible(t *testing.T) {
 	old := []*entry{row("a", 1), row("b", 2), row("c", 3), row("d", 4)}
 	down := row("a", 9)
 	up := row("d", 0)
-	d := differ{ordered: true, found: true}
+	d := differ{ordered: true, hasKey: true}
 	for _, x := range []struct {
 		now  []*entry
 		want string
@@ -114,9 +114,9 @@ func TestDiffer_shortcutEqualsGeneralCase(t *testing.T) {
 		{c, a, b}, {row("c", 0), a, b}, {row("x", 0), a, b},
 		{b, c, a}, {b, c, row("a", 9)}, {b, c, row("x", 9)},
 	} {
-		for _, d := range []differ{{ordered: true}, {ordered: true, found: true}} {
+		for _, d := range []differ{{ordered: true}, {ordered: true, hasKey: true}} {
 			if got, want := d.shiftMoves(old, now, 5), d.middleMoves(old, now, 5); !slices.Equal(got, want) {
-				t.Errorf("to %s%s%s with found=%t: got %v, want %v", now[0].id, now[1].id, now[2].id, d.found, got, want)
+				t.Errorf("to %s%s%s with hasKey=%t: got %v, want %v", now[0].id, now[1].id, now[2].id, d.hasKey, got, want)
 			}
 		}
 	}
@@ -135,7 +135,7 @@ func TestTally_decimals(t *testing.T) {
 			"500000000000000000.000000"},
 		{0, []string{"7", "-8"}, nil, "-1", "-0.5000"},
 	} {
-		sum := tally{}
+		sum := accumulator{}
 		c := predicate.Cell{Call: predicate.Sum, Kind: value.Decimal, Scale: x.scale}
 		for _, s := range x.in {
 			sum.count(c, value.NewString(value.Decimal, s), true)

@@ -29,26 +29,26 @@ type storedRow struct {
 }
 
 // reasons returns the reason for each of the moves that follow the version at the seq before.
-func (r *keptResult) reasons(ctx context.Context, moves []move, before clock.Seq) (
+func (r *materializedResult) reasons(ctx context.Context, moves []move, before clock.Seq) (
 	[]MatchReason, error,
 ) {
 	reasons := make([]MatchReason, len(moves))
 	if !slices.ContainsFunc(moves, func(m move) bool { return m.old == nil || m.now == nil }) {
 		return reasons, nil
 	}
-	g, err := r.open()
+	rr, err := r.open()
 	if err != nil {
 		return nil, err
 	}
-	defer g.view.Release()
-	keyless := sync.OnceValues(func() (MatchReason, error) { return g.keylessReason(ctx, before) })
+	defer rr.view.Release()
+	keyless := sync.OnceValues(func() (MatchReason, error) { return rr.keylessReason(ctx, before) })
 	for i, m := range moves {
 		if m.old == nil {
-			reasons[i], err = g.insertReason(ctx, m.now, before)
+			reasons[i], err = rr.insertReason(ctx, m.now, before)
 		} else if m.now != nil {
 			continue
-		} else if sources := g.storedRows(m.old); len(sources) > 0 {
-			reasons[i], err = g.deleteReason(ctx, sources)
+		} else if sources := rr.storedRows(m.old); len(sources) > 0 {
+			reasons[i], err = rr.deleteReason(ctx, sources)
 		} else {
 			reasons[i], err = keyless()
 		}
@@ -60,32 +60,32 @@ func (r *keptResult) reasons(ctx context.Context, moves []move, before clock.Seq
 }
 
 // storedRows returns the rows that an entry identifies by their primary keys.
-func (g *glance) storedRows(e *entry) (rows []storedRow) {
-	if g.query.Window != nil {
-		return []storedRow{{g.query.Table, []byte(e.id)}}
+func (rr *resultRead) storedRows(e *entry) (rows []storedRow) {
+	if rr.query.Window != nil {
+		return []storedRow{{rr.query.Table, []byte(e.id)}}
 	}
-	if r := g.query.Rerun; r != nil && r.StoredKeys != nil {
+	if r := rr.query.Rerun; r != nil && r.StoredKeys != nil {
 		r.StoredKeys(e.row, func(t *ddl.Table, pk []byte) { rows = append(rows, storedRow{t, pk}) })
 	}
 	return rows
 }
 
-func (g *glance) openTable(t *ddl.Table) (table.Table, error) {
-	part, ok := g.hub.opts.Source.Partition(t, g.shard)
+func (rr *resultRead) openTable(t *ddl.Table) (table.Table, error) {
+	part, ok := rr.hub.opts.Source.Partition(t, rr.shard)
 	if !ok {
-		return table.Table{}, errGone
+		return table.Table{}, errTableDropped
 	}
-	return table.Table{Part: part, Cold: g.hub.opts.Cold}, nil
+	return table.Table{Part: part, Cold: rr.hub.opts.Cold}, nil
 }
 
-func (g *glance) deleteReason(ctx context.Context, sources []storedRow) (MatchReason, error) {
+func (rr *resultRead) deleteReason(ctx context.Context, sources []storedRow) (MatchReason, error) {
 	for _, s := range sources {
-		rows, err := g.openTable(s.table)
+		rows, err := rr.openTable(s.table)
 		if err != nil {
 			return "", err
 		}
-		rec, found, err := rows.Get(ctx, g.view, g.user, s.pk)
-		expired := clock.ExpiredBelow(g.hub.opts.Now(), s.table.TTL)
+		rec, found, err := rows.Get(ctx, rr.view, rr.user, s.pk)
+		expired := clock.ExpiredBelow(rr.hub.opts.Now(), s.table.TTL)
 		if err != nil || !found || rec.Deleted || rec.Seq < expired {
 			return "", err
 		}
@@ -93,14 +93,14 @@ func (g *glance) deleteReason(ctx context.Context, sources []storedRow) (MatchRe
 	return Leave, nil
 }
 
-func (g *glance) insertReason(ctx context.Context, e *entry, before clock.Seq) (
+func (rr *resultRead) insertReason(ctx context.Context, e *entry, before clock.Seq) (
 	reason MatchReason, _ error,
 ) {
 	if e.seq != 0 && e.seq <= before {
 		return Enter, nil
 	}
-	for _, s := range g.storedRows(e) {
-		if existed, err := g.existedAt(ctx, s, before); err != nil || !existed {
+	for _, s := range rr.storedRows(e) {
+		if existed, err := rr.existedAt(ctx, s, before); err != nil || !existed {
 			return "", err
 		}
 		reason = Enter
@@ -109,24 +109,24 @@ func (g *glance) insertReason(ctx context.Context, e *entry, before clock.Seq) (
 }
 
 // existedAt reports whether a row existed at seq. It returns false if the history was trimmed.
-func (g *glance) existedAt(ctx context.Context, s storedRow, seq clock.Seq) (bool, error) {
-	rows, err := g.openTable(s.table)
+func (rr *resultRead) existedAt(ctx context.Context, s storedRow, seq clock.Seq) (bool, error) {
+	rows, err := rr.openTable(s.table)
 	if err != nil {
 		return false, err
 	}
-	rec, found, err := rows.Get(ctx, g.view, g.user, s.pk)
+	rec, found, err := rows.Get(ctx, rr.view, rr.user, s.pk)
 	if err == nil && found && rec.Seq > seq {
-		if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || seq < floor {
+		if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || seq < floor {
 			return false, err
 		}
-		rec, found, err = rows.AsOf(g.view, g.user, s.pk, rec, seq)
+		rec, found, err = rows.AsOf(rr.view, rr.user, s.pk, rec, seq)
 	}
 	return found && !rec.Deleted, err
 }
 
 // keylessReason returns the reason for the removal of rows that identify no stored row.
-func (g *glance) keylessReason(ctx context.Context, before clock.Seq) (MatchReason, error) {
-	q := g.query
+func (rr *resultRead) keylessReason(ctx context.Context, before clock.Seq) (MatchReason, error) {
+	q := rr.query
 	if q.Rerun != nil && len(q.Rerun.Reads) > 0 || readsMembers(q) {
 		return "", nil // some deletions are in the history of other shards
 	}
@@ -134,7 +134,7 @@ func (g *glance) keylessReason(ctx context.Context, before clock.Seq) (MatchReas
 		return "", nil // for clients, Leave would mean that the user has left that group
 	}
 	for _, t := range q.Follows() {
-		if deleted, err := g.mayHaveDeletions(ctx, t, before); err != nil || deleted {
+		if deleted, err := rr.mayHaveDeletions(ctx, t, before); err != nil || deleted {
 			return "", err
 		}
 	}
@@ -142,25 +142,26 @@ func (g *glance) keylessReason(ctx context.Context, before clock.Seq) (MatchReas
 }
 
 // mayHaveDeletions reports whether one of the owner's rows in t may have gone after a seq.
-func (g *glance) mayHaveDeletions(ctx context.Context, t *ddl.Table, after clock.Seq) (
+func (rr *resultRead) mayHaveDeletions(ctx context.Context, t *ddl.Table, after clock.Seq) (
 	_ bool, err error,
 ) {
-	if err = g.hub.opts.Source.Covered(t, g.shard, g.user, after); fault.Is(err, fault.CursorTooOld) {
+	err = rr.hub.opts.Source.Covered(t, rr.shard, rr.user, after)
+	if fault.Is(err, fault.CursorTooOld) {
 		return true, nil
 	} else if err != nil || t.TTL > 0 {
 		return true, err
 	}
-	rows, err := g.openTable(t)
+	rows, err := rr.openTable(t)
 	if err != nil {
 		return true, err
 	}
-	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || after < floor {
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || after < floor {
 		return true, err
 	}
-	changes := rows.Changes(ctx, g.view, g.user, after)
+	changes := rows.Changes(ctx, rr.view, rr.user, after)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	for n := 0; changes.Next(); n++ {
-		if n >= g.hub.opts.ScanRows || changes.Entry().Op == row.Delete {
+		if n >= rr.hub.opts.ScanRows || changes.Entry().Op == row.Delete {
 			return true, nil
 		}
 	}

@@ -35,20 +35,22 @@ import (
 var errNotRebuilt = errors.New("live: the result at the cursor can't be rebuilt")
 
 // canRebuild reports whether history alone determines what the subscriber had at a cursor.
-func (k *kept) canRebuild() bool {
-	q := k.result.query
+func (rs *resultSubscriber) canRebuild() bool {
+	q := rs.result.query
 	// The clients that need whole rows apply a part of a commit, which no cursor describes.
 	if q.Whole || slices.ContainsFunc(q.Follows(), hasTTL) {
 		return false
 	}
 	// A cursor does not say how far LoadOlder had extended a window.
 	plan := incrementalPlan(q)
-	return plan != nil && k.runOverlaid != nil && k.result.diff.found && plan.Total == nil &&
+	return plan != nil && rs.runOverlaid != nil && rs.result.diff.hasKey && plan.Total == nil &&
 		plan.Routes > 0 && !plan.Windowed && len(q.Rerun.Reads) == 0 && !readsMembers(q)
 }
 
 // versionAt returns the result as of a cursor, or nil if it can't be rebuilt.
-func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
+func (rs *resultSubscriber) versionAt(
+	ctx context.Context, s *Subscription, cursor clock.Seq,
+) (*version, error) {
 	slot, err := s.hub.computing.Acquire(ctx, s.claim())
 	if err != nil {
 		return nil, err
@@ -56,7 +58,7 @@ func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq)
 	defer slot.Release()
 	var past *version
 	err = s.compute(ctx, func(ctx context.Context, usage *cost.Usage) (err error) {
-		if past, err = k.rebuild(ctx, s, cursor); past != nil {
+		if past, err = rs.rebuild(ctx, s, cursor); past != nil {
 			usage.RowsReturned = int64(len(past.entries))
 		}
 		return err
@@ -65,17 +67,19 @@ func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq)
 }
 
 // rebuild does the work of versionAt.
-func (k *kept) rebuild(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
-	g, err := k.result.openFor(ctx, s)
+func (rs *resultSubscriber) rebuild(
+	ctx context.Context, s *Subscription, cursor clock.Seq,
+) (*version, error) {
+	rr, err := rs.result.openFor(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	defer g.close()
-	g.memory = new(memory.Account)
-	g.memory.OpenLive(s.hub.opts.Memory, s.payer)
-	defer g.memory.Close()
+	defer rr.close()
+	rr.memory = new(memory.Account)
+	rr.memory.OpenLive(s.hub.opts.Memory, s.payer)
+	defer rr.memory.Close()
 
-	entries, err := k.rerunAt(ctx, g, cursor)
+	entries, err := rs.rerunAt(ctx, rr, cursor)
 	if errors.Is(err, errLargeRow) {
 		return nil, err
 	} else if err != nil {
@@ -86,20 +90,22 @@ func (k *kept) rebuild(ctx context.Context, s *Subscription, cursor clock.Seq) (
 }
 
 // rerunAt returns the entries of a re-evaluated query as of a cursor.
-func (k *kept) rerunAt(ctx context.Context, g *glance, cursor clock.Seq) ([]*entry, error) {
-	overlay, err := g.overlayAt(ctx, cursor)
+func (rs *resultSubscriber) rerunAt(
+	ctx context.Context, rr *resultRead, cursor clock.Seq,
+) ([]*entry, error) {
+	overlay, err := rr.overlayAt(ctx, cursor)
 	if err != nil {
 		return nil, err
 	}
-	past := newIncremental(g.query, &g.hub.opts)
+	past := newIncremental(rr.query, &rr.hub.opts)
 	past.plan = new(*past.plan)
 	past.plan.Run = func(
 		ctx context.Context, v *store.View, part predicate.Part, visit func([]value.Value) error,
 	) ([]predicate.Column, error) {
-		return k.runOverlaid(ctx, v, overlay, part, visit)
+		return rs.runOverlaid(ctx, v, overlay, part, visit)
 	}
-	entries, _, err := past.keepRows(ctx, g, 0, k.result.bound(k.size))
-	for i := 1; g.query.Rerun.Ordered && i < len(past.rows); i++ {
+	entries, _, err := past.maintainRows(ctx, rr, 0, rs.result.entriesFor(rs.size))
+	for i := 1; rr.query.Rerun.Ordered && i < len(past.rows); i++ {
 		if past.rows[i-1].sort == past.rows[i].sort { // their order depends on earlier updates
 			return nil, errNotRebuilt
 		}
@@ -108,34 +114,34 @@ func (k *kept) rerunAt(ctx context.Context, g *glance, cursor clock.Seq) ([]*ent
 }
 
 // overlayAt returns the writes that would take the followed tables back to a cursor.
-func (g *glance) overlayAt(ctx context.Context, cursor clock.Seq) (*writeset.Set, error) {
+func (rr *resultRead) overlayAt(ctx context.Context, cursor clock.Seq) (*writeset.Set, error) {
 	overlay := new(writeset.Set)
-	for _, t := range g.query.Follows() {
-		past, err := g.rowsAt(ctx, t, cursor)
+	for _, t := range rr.query.Follows() {
+		past, err := rr.rowsAt(ctx, t, cursor)
 		if err != nil {
 			return nil, err
 		}
 		for pk, rec := range past {
-			w := writeset.Write{Table: t, User: g.user, PK: []byte(pk), Op: row.Delete}
+			w := writeset.Write{Table: t, User: rr.user, PK: []byte(pk), Op: row.Delete}
 			if rec != nil {
-				if err := g.setPastRow(&w, *rec); err != nil {
+				if err := rr.setPastRow(&w, *rec); err != nil {
 					return nil, err
 				}
 			}
 			overlay.Add(w)
 		}
 	}
-	return overlay, g.memory.Grow(int64(overlay.Bytes()))
+	return overlay, rr.memory.Grow(int64(overlay.Bytes()))
 }
 
 // setPastRow makes w an update to rec, in the current schema. Queries read Expect as its _seq.
-func (g *glance) setPastRow(w *writeset.Write, rec row.Record) error {
+func (rr *resultRead) setPastRow(w *writeset.Write, rec row.Record) error {
 	t := w.Table
-	decoded, err := decodeRow(nil, g.hub.opts.Source, t, g.user, rec)
+	decoded, err := decodeRow(nil, rr.hub.opts.Source, t, rr.user, rec)
 	if err != nil {
 		return err
 	}
-	values := asRead(t, decoded)[:len(t.Columns)]
+	values := queryRow(t, decoded)[:len(t.Columns)]
 	w.Op, w.Expect = row.Update, rec.Seq
 	if w.Payload, err = t.Schema().Encode(values); err != nil {
 		return err
@@ -146,19 +152,19 @@ func (g *glance) setPastRow(w *writeset.Write, rec row.Record) error {
 
 // rowsAt returns the rows of t that have changed after a cursor, as they were then, by primary key.
 // A row that did not exist is nil.
-func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
+func (rr *resultRead) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
 	past map[string]*row.Record, err error,
 ) {
-	rows, why, err := g.historySince(t, cursor)
+	rows, why, err := rr.historySince(t, cursor)
 	if err != nil || why != "" {
 		return nil, errors.Join(errNotRebuilt, err)
 	}
-	changes := rows.Changes(ctx, g.view, g.user, cursor)
+	changes := rows.Changes(ctx, rr.view, rr.user, cursor)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	past = make(map[string]*row.Record)
-	im := g.images()
+	im := rr.images()
 	for n, bytes := 1, 0; changes.Next(); n++ {
-		if n > g.hub.opts.ScanRows || bytes > g.hub.opts.ResultBytes || fair.Yield(ctx) != nil {
+		if n > rr.hub.opts.ScanRows || bytes > rr.hub.opts.ResultBytes || fair.Yield(ctx) != nil {
 			return nil, errNotRebuilt
 		}
 		pk := string(changes.Entry().PK)
@@ -175,7 +181,7 @@ func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
 			return nil, errNotRebuilt
 		}
 		bytes += len(im.old.Payload)
-		if err := g.memory.Grow(int64(len(im.old.Payload))); err != nil {
+		if err := rr.memory.Grow(int64(len(im.old.Payload))); err != nil {
 			return nil, err
 		}
 	}
@@ -188,33 +194,35 @@ func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
 func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
 	versions := t.Versions()
 	for i, v := range versions[1:] {
-		if cursor < clock.SeqAt(v.Changed.Add(alterTime)) &&
+		if cursor < clock.SeqAt(v.Changed.Add(maxAlterDelay)) &&
 			(t.CreatedAs != nil || !reflect.DeepEqual(versions[i].Columns, v.Columns)) {
 			return true
 		}
 	}
 	if len(t.Past) == 0 { // the earlier definition, if any, is unknown
-		return cursor < clock.SeqAt(t.Changed.Add(alterTime))
+		return cursor < clock.SeqAt(t.Changed.Add(maxAlterDelay))
 	}
 	return cursor < clock.SeqAt(t.Changed)
 }
 
 // historySince opens a followed table, or returns why its history doesn't lead from a cursor to the
 // current rows.
-func (g *glance) historySince(t *ddl.Table, cursor clock.Seq) (table.Table, ResyncReason, error) {
-	rows, err := g.openTable(t)
+func (rr *resultRead) historySince(
+	t *ddl.Table, cursor clock.Seq,
+) (table.Table, ResyncReason, error) {
+	rows, err := rr.openTable(t)
 	if err != nil {
 		return rows, "", err
 	}
-	switch err := g.hub.opts.Source.Covered(t, g.shard, g.user, cursor); {
-	case cursor > g.applied || fault.Is(err, fault.CursorTooOld):
+	switch err := rr.hub.opts.Source.Covered(t, rr.shard, rr.user, cursor); {
+	case cursor > rr.applied || fault.Is(err, fault.CursorTooOld):
 		return rows, CursorUnknown, nil
 	case err != nil:
 		return rows, "", err
 	case predatesSchema(cursor, t):
 		return rows, RowsChanged, nil
 	}
-	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || cursor < floor {
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || cursor < floor {
 		return rows, HistoryTrimmed, err
 	}
 	return rows, "", nil

@@ -16,22 +16,22 @@ type shard struct {
 
 	mu     sync.Mutex
 	feeds  map[feedKey]*feed
-	groups map[groupKey]*group // of all feeds: most have one
+	groups map[groupKey]*queryGroup // of all feeds: most have one
 	// watched are the kept results by the feeds that they follow.
-	watched map[feedKey][]*keptResult
+	watched map[feedKey][]*materializedResult
 	// families link the results whose queries differ only in their bounds.
 	families map[groupKey]*family
 	// published is the newest applied seq that Publish was told of: whoever
 	// reads a view at or above it has missed nothing so far.
 	published clock.Seq
-	// gone are the latest rows of streams that had expired, of all that went after born,
+	// expired are the latest rows of streams that had expired, of all that went after born,
 	// the seq of the first view that was read here.
-	gone   goneList
-	born   clock.Seq
-	starts startList
-	// told is the seq up to which events are in the queues of subscriptions
+	expired      expiredList
+	firstViewSeq clock.Seq
+	starts       startList
+	// queuedSeq is the seq up to which events are in the queues of subscriptions
 	// that are live.
-	told clock.Seq
+	queuedSeq clock.Seq
 }
 
 type feedKey struct {
@@ -42,9 +42,9 @@ type feedKey struct {
 // feed is what happens to one user's rows of one table.
 type feed struct {
 	groups  int                      // how many there are
-	scanned []*group                 // those that look at every change
+	scanned []*queryGroup            // those that look at every change
 	byValue map[indexKey]*valueIndex // the others
-	job     *job                     // of the Publish that is collecting changes
+	job     *feedJob                 // of the Publish that is collecting changes
 }
 
 type groupKey struct {
@@ -54,43 +54,43 @@ type groupKey struct {
 	whole   bool // as of predicate.Query
 }
 
-// group is the subscriptions of one distinct query: they share its events.
-type group struct {
-	key     groupKey
-	at      int // in feed.scanned, of one that is there
-	query   *predicate.Query
-	subs    []*Subscription // those in state live first
-	live    int             // of subs in state live
-	backlog backlog
-	kept    *keptResult // nil for a query of rows
-	keyed   bool        // somebody has left rows out, which events are to name
+// queryGroup is the subscriptions of one distinct query: they share its events.
+type queryGroup struct {
+	key          groupKey
+	scanIndex    int // in feed.scanned, of one that is there
+	query        *predicate.Query
+	subs         []*Subscription // those in state live first
+	live         int             // of subs in state live
+	backlog      backlog
+	result       *materializedResult // nil for a query of rows
+	needsRowKeys bool                // somebody has left rows out, which events are to name
 }
 
-// enter makes s one that Publish tells.
-func (g *group) enter(s *Subscription) {
-	s.state, s.at = live, g.backlog.enter()
+// makeLive makes s one that Publish tells.
+func (g *queryGroup) makeLive(s *Subscription) {
+	s.state, s.queuePos = live, g.backlog.enter()
 	g.swap(s.slot, g.live)
 	g.live++
 }
 
-// leave lets go what waits for s, which is live and gets another state.
-func (g *group) leave(s *Subscription) {
-	s.budget.Add(int(s.at.bytes - g.backlog.tail.bytes))
-	g.backlog.move(s.at, nil)
-	s.at = nil
+// leaveLive lets go what waits for s, which is live and gets another state.
+func (g *queryGroup) leaveLive(s *Subscription) {
+	s.budget.Add(int(s.queuePos.bytes - g.backlog.tail.bytes))
+	g.backlog.move(s.queuePos, nil)
+	s.queuePos = nil
 	g.live--
 	g.swap(s.slot, g.live)
 }
 
-func (g *group) swap(i, j int) {
+func (g *queryGroup) swap(i, j int) {
 	g.subs[i], g.subs[j] = g.subs[j], g.subs[i]
 	g.subs[i].slot, g.subs[j].slot = i, j
 }
 
 func newShard(id ident.ShardID) *shard {
 	return &shard{
-		id: id, feeds: make(map[feedKey]*feed), groups: make(map[groupKey]*group),
-		watched: make(map[feedKey][]*keptResult), families: make(map[groupKey]*family),
+		id: id, feeds: make(map[feedKey]*feed), groups: make(map[groupKey]*queryGroup),
+		watched: make(map[feedKey][]*materializedResult), families: make(map[groupKey]*family),
 	}
 }
 
@@ -110,15 +110,15 @@ func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 	gk := groupKey{fk, q.Text, q.Table.Version, q.Whole}
 	g := sh.groups[gk]
 	if g == nil {
-		g = &group{key: gk, query: q, backlog: newBacklog(s.hub.total)}
+		g = &queryGroup{key: gk, query: q, backlog: newBacklog(s.hub.total)}
 		sh.groups[gk] = g
 		f.add(g)
 		sh.watch(s.hub, g)
 	}
-	if s.kept != nil {
-		s.kept.result, s.kept.size = g.kept, g.kept.size
+	if s.resultSub != nil {
+		s.resultSub.result, s.resultSub.size = g.result, g.result.size
 	}
-	g.keyed = g.keyed || s.sight != nil && s.opts.LastRows != nil
+	g.needsRowKeys = g.needsRowKeys || s.visible != nil && s.opts.LastRows != nil
 	s.group, s.slot = g, len(g.subs)
 	g.subs = append(g.subs, s)
 }
@@ -136,9 +136,9 @@ func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	g.subs = g.subs[:last]
 	s.slot = -1
 	if last > 0 {
-		if g.kept != nil { // s may have been the one who paid
+		if g.result != nil { // s may have been the one who paid
 			heir = g.subs[0]
-			g.kept.memory.Transfer(heir.payer)
+			g.result.memory.Transfer(heir.payer)
 		}
 		return heir
 	}

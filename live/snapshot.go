@@ -16,16 +16,16 @@ import (
 // changed after seq is read as it was at seq, from the versions that history
 // keeps.
 type snapshot struct {
-	seq   clock.Seq // what the snapshot shows; 0 until the first page
-	num   int       // of the next batch
-	next  []byte    // the first primary key of the next page; nil for the start
-	scans bool      // the query's index has too many keys to sort, so the table is scanned
+	seq      clock.Seq // what the snapshot shows; 0 until the first page
+	num      int       // of the next batch
+	next     []byte    // the first primary key of the next page; nil for the start
+	fullScan bool      // the query's index has too many keys to sort, so the table is scanned
 
 	choice pageChoice
 
 	// With LastRows a walk down the keys first finds where the rows begin.
 	seeking bool
-	none    bool   // none are shown: the last one only tells where others begin
+	noRows  bool   // none are shown: the last one only tells where others begin
 	left    int    // rows that are still to be found
 	below   []byte // the walk goes on below this key; nil for the end
 
@@ -36,38 +36,38 @@ type snapshot struct {
 func newSnapshot(lastRows *int) *snapshot {
 	snap := &snapshot{}
 	if lastRows != nil {
-		snap.seeking, snap.left, snap.none = true, max(*lastRows, 1), *lastRows == 0
+		snap.seeking, snap.left, snap.noRows = true, max(*lastRows, 1), *lastRows == 0
 	}
 	return snap
 }
 
 // load reads a piece of the snapshot: a page, or less when ScanRows is reached.
 // When it fails, or ctx ends, the piece is read again.
-func (r *reading) load(ctx context.Context) error {
+func (r *storeRead) load(ctx context.Context) error {
 	snap := r.sub.snap
-	sight := r.sub.sight
+	visible := r.sub.visible
 	if snap.seq == 0 {
 		snap.seq = r.applied
-		if sight != nil {
-			sight.aged, sight.shot = r.expired, snap.seq
+		if visible != nil {
+			visible.expiredBelow, visible.snapshotSeq = r.expiredBelow, snap.seq
 		}
 	}
-	if sight != nil {
-		r.expired = sight.aged // of all pages
+	if visible != nil {
+		r.expiredBelow = visible.expiredBelow // of all pages
 	}
-	if err := r.covers(snap.seq); err != nil {
+	if err := r.checkHistory(snap.seq); err != nil {
 		return err
 	}
 	if snap.seeking {
-		if err := r.seek(ctx); err != nil || snap.seeking || snap.none {
+		if err := r.seekLastRows(ctx); err != nil || snap.seeking || snap.noRows {
 			return err
 		}
 	}
-	return r.page(ctx)
+	return r.readPage(ctx)
 }
 
-// seek walks down until it has found the first of the last rows.
-func (r *reading) seek(ctx context.Context) error {
+// seekLastRows walks down until it has found the first of the last rows.
+func (r *storeRead) seekLastRows(ctx context.Context) error {
 	snap := r.sub.snap
 	left, below := snap.left, snap.below
 	span := table.Span{Lo: r.query.Lo, Hi: r.query.Hi, Reverse: true}
@@ -84,25 +84,25 @@ func (r *reading) seek(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case left == 0 && snap.none:
-		r.sub.sight.low = string(append(below, 0))
+	case left == 0 && snap.noRows:
+		r.sub.visible.firstKey = string(append(below, 0))
 	case left == 0:
 		snap.seeking, snap.next = false, below
-		r.sub.sight.low = string(below)
+		r.sub.visible.firstKey = string(below)
 	case end == nil:
 		snap.seeking, snap.next = false, nil
 	default:
 		snap.left, snap.below = left, end
 		return nil
 	}
-	if snap.none {
-		r.finish(*snap, true)
+	if snap.noRows {
+		r.emitBatch(*snap, true)
 	}
 	return nil
 }
 
-// page reads rows upwards until a batch is full.
-func (r *reading) page(ctx context.Context) error {
+// readPage reads rows upwards until a batch is full.
+func (r *storeRead) readPage(ctx context.Context) error {
 	snap, opts := r.sub.snap, &r.sub.hub.opts
 	p := *snap
 	span := table.Span{Lo: r.query.Lo, Hi: r.query.Hi}
@@ -126,23 +126,23 @@ func (r *reading) page(ctx context.Context) error {
 		return err
 	}
 	if r.query.Table.TTL > 0 {
-		r.sub.sight.addPage(pageRead{next, r.applied})
-		r.began(snap.seq)
+		r.sub.visible.addPage(pageRead{next, r.applied})
+		r.recordSnapshotStart(snap.seq)
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
-	p.next, p.scans, p.choice = next, snap.scans, snap.choice
+	p.next, p.fullScan, p.choice = next, snap.fullScan, snap.choice
 	// A page that the subscriber has no memory to keep is delivered as it is.
-	if next != nil && !full && r.sub.hasRoom(p.bytes) {
+	if next != nil && !full && r.sub.canRetainPage(p.bytes) {
 		*snap = p
 		return nil
 	}
-	r.finish(p, next == nil)
+	r.emitBatch(p, next == nil)
 	return nil
 }
 
-// finish tells the rows of p as a batch, and waits for the subscriber to ask
+// emitBatch tells the rows of p as a batch, and waits for the subscriber to ask
 // for the next one unless it was the last.
-func (r *reading) finish(p snapshot, last bool) {
+func (r *storeRead) emitBatch(p snapshot, last bool) {
 	s := r.sub
 	b := Batch{Rows: p.rows, Num: p.num, HasMore: !last, Status: LoadingBatch}
 	switch {
@@ -154,12 +154,12 @@ func (r *reading) finish(p snapshot, last bool) {
 	s.out = append(s.out, b)
 	if last {
 		s.snap = nil
-		s.become(lagging, p.seq)
+		s.setState(lagging, p.seq)
 		return
 	}
 	p.num, p.rows, p.bytes = p.num+1, nil, 0
 	s.snap = &p
-	s.become(waiting, 0)
+	s.setState(waiting, 0)
 }
 
 // rowVisitor receives a row with its decoded values, and reports whether it wants more.
@@ -169,7 +169,7 @@ type rowVisitor func(pk []byte, rec *row.Record, vals []value.Value) (bool, erro
 // seq, until visit wants no more, ScanRows are read or the span ends. It
 // returns the bound at which a walk in the same direction goes on, nil at the
 // span's end. wanted is the number of rows that visit is looking for.
-func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
+func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 	visit rowVisitor) (next []byte, err error) {
 	rows, rest, err := r.openSpan(ctx, span, wanted)
 	if err != nil {
@@ -190,7 +190,7 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		r.sub.snap.choice.budget--
 		goOn, found := true, false
 		rec, found, err = r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
-		if err == nil && found && rec.Seq >= r.expired {
+		if err == nil && found && rec.Seq >= r.expiredBelow {
 			im.set(rec.Seq, nil, &rec)
 			goOn, err = r.visitMatch(rows.PK(), &im, visit)
 		}
@@ -218,7 +218,7 @@ func boundAfter(pk []byte, reverse bool) []byte {
 }
 
 // visitMatch calls visit if the new row of im matches.
-func (r *reading) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
+func (r *storeRead) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
 	if err := im.load(r.query.Table); err != nil {
 		return false, err
 	}
@@ -233,7 +233,7 @@ func (r *reading) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, err
 // was one that is not deleted. rec is the present one.
 //
 // REQUIRES: covers(seq).
-func (r *reading) asOf(seq clock.Seq, pk []byte, rec row.Record) (
+func (r *storeRead) asOf(seq clock.Seq, pk []byte, rec row.Record) (
 	_ row.Record, found bool, err error) {
 	rec, found, err = r.rows.AsOf(r.view, r.user, pk, rec, seq)
 	return rec, found && !rec.Deleted, err

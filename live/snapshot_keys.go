@@ -19,7 +19,7 @@ import (
 // openSpan returns the records that a walk over a span of primary keys has to look at. If they end
 // before the span does, rest is the last key that they cover. wanted is the number of matching rows
 // that the caller is looking for.
-func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
+func (r *storeRead) openSpan(ctx context.Context, span table.Span, wanted int) (
 	rows rowIterator, rest []byte, err error,
 ) {
 	path, err := r.choosePath(ctx, span, wanted)
@@ -32,7 +32,7 @@ func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 	if path.Index == nil && path.Branches == nil {
 		return r.ownerRows().openPath(ctx, clipPath(path, span), 0), nil, nil
 	}
-	if snap := r.sub.snap; !snap.scans {
+	if snap := r.sub.snap; !snap.fullScan {
 		keys := keyList{ownerRows: r.ownerRows(), span: span, most: r.sub.hub.opts.ScanRows}
 		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, nil, err
@@ -41,7 +41,7 @@ func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 		if err := keys.addChanged(ctx, r); err != nil {
 			return nil, nil, err
 		}
-		if snap.scans = keys.tooMany; !snap.scans {
+		if snap.fullScan = keys.tooMany; !snap.fullScan {
 			return keys.open(ctx, len(keys.list) == indexed, wanted), keys.last, nil
 		}
 	}
@@ -140,7 +140,7 @@ func (k *keyList) addKeys(ctx context.Context, path *predicate.Path, wanted int)
 	return keys.Close()
 }
 
-func (k *keyList) addChanged(ctx context.Context, r *reading) error {
+func (k *keyList) addChanged(ctx context.Context, r *storeRead) error {
 	if r.applied == r.sub.snap.seq {
 		return nil
 	}

@@ -22,12 +22,12 @@ import (
 type state uint8
 
 const (
-	resuming  state = iota // checks the cursor it was given
-	loading                // reads its snapshot, a page per Poll
-	waiting                // for the subscriber to ask for the next page
-	lagging                // reads changes from history
-	live                   // is given changes by Publish
-	following              // is told the versions of a kept result
+	resuming   state = iota // checks the cursor it was given
+	loading                 // reads its snapshot, a page per Poll
+	waiting                 // for the subscriber to ask for the next page
+	lagging                 // reads changes from history
+	live                    // is given changes by Publish
+	liveResult              // is told the versions of a kept result
 	ended
 )
 
@@ -57,28 +57,28 @@ type Info struct {
 // Subscription is one subscriber's live query. Only one goroutine at a time may call
 // Poll, Progress or Settled; the other methods are safe for concurrent use.
 type Subscription struct {
-	via     Follower // does all; nil for a subscription of a hub
-	hub     *Hub
-	shard   *shard
-	id      ident.LiveID
-	owner   ident.UserID
-	user    ident.UserID // whose rows are followed
-	member  ident.UserID // see Spec
-	may     func() error // likewise
-	groups  bool         // Spec.OfGroups
-	part    bool         // likewise
-	regroup atomic.Bool  // see Regrouped
-	peer    string
-	sql     string // as it was written
-	table   ident.TableID
-	opts    SubscribeOptions
-	budget  *Budget // of its socket
-	payer   memory.Payer
-	memory  memory.Account // see memory_subscription.go
-	charge  *queryCharge   // likewise
-	wakeup  func()
-	ask     func() // see Spec
-	created time.Time
+	via      Follower // does all; nil for a subscription of a hub
+	hub      *Hub
+	shard    *shard
+	id       ident.LiveID
+	owner    ident.UserID
+	user     ident.UserID // whose rows are followed
+	member   ident.UserID // see Spec
+	may      func() error // likewise
+	ofGroups bool         // Spec.OfGroups
+	part     bool         // likewise
+	regroup  atomic.Bool  // see Regrouped
+	peer     string
+	sql      string // as it was written
+	table    ident.TableID
+	opts     SubscribeOptions
+	budget   *Budget // of its socket
+	payer    memory.Payer
+	memory   memory.Account // see memory_subscription.go
+	charge   *queryCharge   // likewise
+	wakeup   func()
+	ask      func() // see Spec
+	created  time.Time
 
 	mayResume func(clock.Seq) (bool, error) // see Spec
 	onEnd     func()                        // likewise
@@ -86,37 +86,37 @@ type Subscription struct {
 	meter     cost.Meter                    // likewise
 
 	// Of the goroutine that polls.
-	polling atomic.Bool
-	quiet   bool      // resumes for a subscriber who knows the cursor
-	out     []Message // composed, not yet taken
-	held    *Event    // the last of a commit, or round, that is read from history
-	round   *round    // of a conflated subscription that reads history
-	snap    *snapshot // nil unless resuming, loading or waiting
-	sight   *sight    // nil for who has all rows
-	kept    *kept     // nil for a query of rows; set once
+	polling      atomic.Bool
+	silentResume bool              // resumes for a subscriber who knows the cursor
+	out          []Message         // composed, not yet taken
+	held         *Event            // the last of a commit, or round, that is read from history
+	round        *conflationRound  // of a conflated subscription that reads history
+	snap         *snapshot         // nil unless resuming, loading or waiting
+	visible      *visibleSet       // nil for who has all rows
+	resultSub    *resultSubscriber // nil for a query of rows; set once
 
 	largeRows largeRowClaim
 
 	// Guarded by shard.mu. group stays set after the end.
-	group     *group
+	group     *queryGroup
 	slot      int // in group.subs, -1 when not there
 	state     state
-	at        *link     // in group.backlog, while live
-	from      clock.Seq // events up to it are not for this subscription
-	pos       clock.Seq // while lagging: everything up to it was composed
-	known     Known     // what the subscriber was told
-	base      clock.Seq // what the snapshot showed, or where it resumed
+	queuePos  *backlogNode // in group.backlog, while live
+	liveAfter clock.Seq    // events up to it are not for this subscription
+	pos       clock.Seq    // while lagging: everything up to it was composed
+	known     Known        // what the subscriber was told
+	base      clock.Seq    // what the snapshot showed, or where it resumed
 	log       deliveryLog
 	delivered uint64
 	conflated uint64
 	end       Ended
-	endTold   bool
+	endSent   bool
 }
 
 func newSubscription(h *Hub, spec Spec) *Subscription {
 	s := &Subscription{
 		hub: h, id: spec.ID, owner: spec.Owner, user: spec.User, peer: spec.Peer,
-		member: spec.Member, may: spec.May, groups: spec.OfGroups, part: spec.Part,
+		member: spec.Member, may: spec.May, ofGroups: spec.OfGroups, part: spec.Part,
 		sql: spec.SQL, table: spec.Query.Table.ID, opts: spec.Options, budget: spec.Budget,
 		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1, payer: spec.Payer,
 		state: loading, snap: newSnapshot(spec.Options.LastRows), mayResume: spec.MayResume,
@@ -126,14 +126,14 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		s.state = resuming
 	}
 	if spec.Query.Kind() != predicate.Rows {
-		s.snap, s.kept = nil, &kept{runOverlaid: spec.RunOverlaid}
+		s.snap, s.resultSub = nil, &resultSubscriber{runOverlaid: spec.RunOverlaid}
 	}
-	if s.onEnd = spec.OnEnd; spec.RunOwnQuery && s.kept != nil {
-		s.kept.ownRerun = spec.Query.Rerun
+	if s.onEnd = spec.OnEnd; spec.RunOwnQuery && s.resultSub != nil {
+		s.resultSub.ownRerun = spec.Query.Rerun
 	}
-	s.sight = newSight(s, spec.Query)
-	if spec.After != nil && s.follow(spec.After, spec.Query) ||
-		spec.Known != nil && s.goOn(spec.Known, spec.Query) {
+	s.visible = newVisibleSet(s, spec.Query)
+	if spec.After != nil && s.continueAfter(spec.After, spec.Query) ||
+		spec.Known != nil && s.continueFromKnown(spec.Known, spec.Query) {
 		return s
 	}
 	s.out = []Message{Ack{
@@ -142,7 +142,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		BatchSize:     spec.Options.BatchSize, Warnings: warnings(spec.Query),
 	}}
 	if predatesViews(spec.Options.From, spec.Query) {
-		s.beginAgain(RowsChanged)
+		s.startWithResync(RowsChanged)
 	}
 	return s
 }
@@ -201,9 +201,9 @@ func (s *Subscription) Info() Info {
 	since := clock.Seq(0)
 	switch s.state {
 	case live:
-		i.Queued, i.QueuedBytes = s.group.backlog.waiting(s.at)
-		if s.at.event != nil {
-			since = s.at.event.Seq
+		i.Queued, i.QueuedBytes = s.group.backlog.queued(s.queuePos)
+		if s.queuePos.event != nil {
+			since = s.queuePos.event.Seq
 		}
 	case lagging:
 		since = s.pos
@@ -236,10 +236,10 @@ func (s *Subscription) Poll(ctx context.Context, most int) (msgs []Message, more
 	}
 	defer s.polling.Store(false)
 	most = max(most, 1)
-	if err := s.step(ctx, most); err != nil {
+	if err := s.fillOutput(ctx, most); err != nil {
 		return nil, false, fault.From(err)
 	}
-	msgs, more = s.take(most)
+	msgs, more = s.takeOutput(most)
 	if err := s.chargeState(); err != nil {
 		s.finish(Failed, err)
 		more = true
@@ -247,23 +247,23 @@ func (s *Subscription) Poll(ctx context.Context, most int) (msgs []Message, more
 	return msgs, more, nil
 }
 
-// step does one piece of work when there is nothing left to hand out.
-func (s *Subscription) step(ctx context.Context, most int) error {
+// fillOutput does one piece of work when there is nothing left to hand out.
+func (s *Subscription) fillOutput(ctx context.Context, most int) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if s.kept != nil {
-		return s.kept.step(ctx, s)
+	if s.resultSub != nil {
+		return s.resultSub.fillOutput(ctx, s)
 	}
 	s.shard.mu.Lock()
 	now := s.state
 	switch {
 	case now == ended:
-		s.tellEndLocked()
+		s.emitEndLocked()
 	case now == live && len(s.out) == 0:
-		s.takeLocked(most)
-		if s.sight.lost() {
-			s.group.leave(s)
+		s.dequeueLocked(most)
+		if s.visible.needsResync() {
+			s.group.leaveLive(s)
 			now, s.state = lagging, lagging
 			s.restartLocked(StateNotKept)
 		}
@@ -275,35 +275,35 @@ func (s *Subscription) step(ctx context.Context, most int) error {
 	return s.read(ctx, now, most)
 }
 
-// takeLocked takes up to most events from the backlog, but for those that it
+// dequeueLocked takes up to most events from the backlog, but for those that it
 // has read from the store before. Events of one seq, of rows that have expired, are taken
 // together: what is read from history begins behind a seq.
-func (s *Subscription) takeLocked(most int) {
-	at, bytes, last := s.at, 0, clock.Seq(0)
+func (s *Subscription) dequeueLocked(most int) {
+	at, bytes, last := s.queuePos, 0, clock.Seq(0)
 	for ; at.event != nil && (at.event.Seq == last ||
 		len(s.out) < most && bytes < s.hub.opts.TakeBytes); at = at.next {
 		last = at.event.Seq
-		if at.event.Seq > s.from {
-			s.tell(at.event)
+		if at.event.Seq > s.liveAfter {
+			s.emit(at.event)
 			bytes += at.event.size
 		}
 	}
-	s.budget.Add(int(s.at.bytes - at.bytes))
-	s.group.backlog.move(s.at, at)
-	s.at = at
+	s.budget.Add(int(s.queuePos.bytes - at.bytes))
+	s.group.backlog.move(s.queuePos, at)
+	s.queuePos = at
 }
 
-// tellEndLocked replaces what is left to hand out with the Ended message.
-func (s *Subscription) tellEndLocked() {
+// emitEndLocked replaces what is left to hand out with the Ended message.
+func (s *Subscription) emitEndLocked() {
 	s.out, s.held, s.round, s.snap = nil, nil, nil, nil
-	if !s.endTold {
-		s.endTold = true
+	if !s.endSent {
+		s.endSent = true
 		s.out = []Message{s.end}
 	}
 }
 
-// take hands out messages and accounts for them.
-func (s *Subscription) take(most int) ([]Message, bool) {
+// takeOutput hands out messages and accounts for them.
+func (s *Subscription) takeOutput(most int) ([]Message, bool) {
 	n := min(most, len(s.out))
 	msgs := s.out[:n:n]
 	if s.out = s.out[n:]; len(s.out) == 0 {
@@ -312,7 +312,7 @@ func (s *Subscription) take(most int) ([]Message, bool) {
 	now := s.hub.opts.Now()
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.state == ended && !s.endTold { // while this was read, maybe from what was going away
+	if s.state == ended && !s.endSent { // while this was read, maybe from what was going away
 		s.out = nil
 		return nil, true
 	}
@@ -320,23 +320,23 @@ func (s *Subscription) take(most int) ([]Message, bool) {
 		s.known.Note(m)
 		if m, ok := m.(Changed); ok {
 			s.delivered++
-			if s.kept == nil {
-				s.log.add(delivery{m.row, now})
+			if s.resultSub == nil {
+				s.log.add(delivery{m.rowSeq, now})
 			}
 			if m.Commit {
-				s.kept.handed(now)
+				s.resultSub.markDelivered(now)
 			}
 		}
 	}
 	switch s.state {
 	case resuming, loading, lagging:
 		return msgs, true
-	case following:
-		return msgs, len(s.out) > 0 || s.kept.behind || s.kept.older > 0
+	case liveResult:
+		return msgs, len(s.out) > 0 || s.resultSub.outdated || s.resultSub.olderWanted > 0
 	case live:
-		return msgs, len(s.out) > 0 || s.at.event != nil
+		return msgs, len(s.out) > 0 || s.queuePos.event != nil
 	case ended:
-		return msgs, !s.endTold || len(s.out) > 0
+		return msgs, !s.endSent || len(s.out) > 0
 	}
 	return msgs, len(s.out) > 0
 }
@@ -356,13 +356,13 @@ func (s *Subscription) Progress() (Progress, bool) {
 		return Progress{}, false
 	}
 	defer s.polling.Store(false)
-	if s.kept != nil {
-		return s.kept.progress(s)
+	if s.resultSub != nil {
+		return s.resultSub.progress(s)
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	seq := max(s.from, s.shard.told)
-	if s.state != live || len(s.out) > 0 || s.at.event != nil || seq <= s.known.Cursor {
+	seq := max(s.liveAfter, s.shard.queuedSeq)
+	if s.state != live || len(s.out) > 0 || s.queuePos.event != nil || seq <= s.known.Cursor {
 		return Progress{}, false
 	}
 	s.known.Cursor = seq
@@ -376,10 +376,10 @@ func (s *Subscription) Settled() (clock.Seq, bool) {
 	s.Progress()
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.kept != nil {
-		return s.known.Cursor, s.kept.idleLocked(s)
+	if s.resultSub != nil {
+		return s.known.Cursor, s.resultSub.idleLocked(s)
 	}
-	return s.known.Cursor, s.state == live && len(s.out) == 0 && s.at.event == nil
+	return s.known.Cursor, s.state == live && len(s.out) == 0 && s.queuePos.event == nil
 }
 
 // NextBatch requests the next batch of the snapshot, and calls Notify. It does nothing
@@ -419,11 +419,11 @@ func (s *Subscription) finish(why EndReason, err error) {
 	}
 	s.shard.mu.Unlock()
 	if first {
-		s.hub.forget(s)
+		s.hub.unregister(s)
 		s.notify()
 	}
 	if heir != nil { // a stranger must not leave a large result at another member's expense
-		if err := heir.kept.result.memory.CheckUntrusted(heir.payer); err != nil {
+		if err := heir.resultSub.result.memory.CheckUntrusted(heir.payer); err != nil {
 			heir.finish(Failed, err)
 		}
 	}
@@ -436,7 +436,7 @@ func (s *Subscription) endLocked(why EndReason, err error) bool {
 		return false
 	}
 	if s.state == live {
-		s.group.leave(s)
+		s.group.leaveLive(s)
 	}
 	if store.IsMoved(err) {
 		why, err = Moved, nil
@@ -446,22 +446,22 @@ func (s *Subscription) endLocked(why EndReason, err error) bool {
 	return true
 }
 
-// checkLocked looks whether what waits for a live subscription is more than
+// enforceLimitsLocked looks whether what waits for a live subscription is more than
 // it may be. Then it is let go: the subscription reads it from history once it
 // is polled, or ends, by its policy. It returns false when it is no longer
 // live.
 //
 // REQUIRES: added bytes have just been appended to the backlog, the last of them
 // an event with seq newest.
-func (s *Subscription) checkLocked(added int, newest clock.Seq) bool {
+func (s *Subscription) enforceLimitsLocked(added int, newest clock.Seq) bool {
 	opts := &s.hub.opts
 	within := s.budget.Add(added)
-	events, bytes := s.group.backlog.waiting(s.at)
+	events, bytes := s.group.backlog.queued(s.queuePos)
 	most := opts.QueueBytes
 	if s.hub.total.Over() {
-		most = min(most, tightBytes)
+		most = min(most, overloadQueueBytes)
 	}
-	first := s.at.event.Seq
+	first := s.queuePos.event.Seq
 	stalled := newest-first > stallSpan && s.opts.Policy != Disconnect
 	if events == 1 && bytes > most && s.hub.total.Over() {
 		s.fallBehindLocked(first) // the subscriber is not slow, but there is no room for the event
@@ -481,15 +481,15 @@ func (s *Subscription) checkLocked(added int, newest clock.Seq) bool {
 
 // fallBehindLocked makes a live subscription read history from the seq first on.
 func (s *Subscription) fallBehindLocked(first clock.Seq) {
-	s.group.leave(s)
-	s.state, s.pos = lagging, max(first-1, s.from)
+	s.group.leaveLive(s)
+	s.state, s.pos = lagging, max(first-1, s.liveAfter)
 }
 
 // failLocked ends a subscription whose events can't be composed.
 func (s *Subscription) failLocked(err error) {
 	var gone *GoneError
 	switch {
-	case errors.Is(err, errSchema):
+	case errors.Is(err, errSchemaChanged):
 		s.endLocked(SchemaChanged, nil)
 		return
 	case errors.As(err, &gone):

@@ -56,29 +56,29 @@ type delivery struct {
 	at  time.Time
 }
 
-// deliveries is the number of the latest ones that a subscription knows.
-const deliveries = 32
+// maxLogEntries is the number of the latest ones that a subscription knows.
+const maxLogEntries = 32
 
 // deliveryLog keeps the latest deliveries. Its memory grows with its use.
 type deliveryLog struct {
-	kept []delivery
-	next int // where the next one goes, once kept is full
+	entries []delivery
+	next    int // where the next one goes, once kept is full
 }
 
 func (l *deliveryLog) add(d delivery) {
-	if len(l.kept) < deliveries {
-		l.kept = append(l.kept, d)
+	if len(l.entries) < maxLogEntries {
+		l.entries = append(l.entries, d)
 		return
 	}
-	l.kept[l.next] = d
-	l.next = (l.next + 1) % deliveries
+	l.entries[l.next] = d
+	l.next = (l.next + 1) % maxLogEntries
 }
 
 // find returns when a change was handed out, and whether the log reaches back
 // that far.
 func (l *deliveryLog) find(seq clock.Seq) (at time.Time, reaches bool) {
-	reaches = len(l.kept) < deliveries
-	for _, d := range l.kept {
+	reaches = len(l.entries) < maxLogEntries
+	for _, d := range l.entries {
 		if d.seq == seq {
 			return d.at, true
 		}
@@ -103,19 +103,19 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 		return nil, fault.New(fault.PermissionDenied, "live query %q reads another user's rows, "+
 			"whose history is private; trace a live query of that user instead", id)
 	}
-	if !h.enter() {
+	if !h.beginRead() {
 		return nil, fault.New(fault.ShuttingDown, "the server is shutting down")
 	}
 	defer h.reads.Done()
-	r, err := s.open(ctx)
+	r, err := s.openRead(ctx)
 	if err != nil {
 		return nil, fault.New(fault.NotFound, "the table of live query %q no longer exists", id)
 	}
 	defer r.close()
 	r.work.poller = nil
-	t := &tracer{reading: r, pk: pk, im: r.images()}
+	t := &tracer{storeRead: r, pk: pk, im: r.images()}
 	steps, err := t.trace(ctx, most)
-	if errors.Is(err, errSchema) {
+	if errors.Is(err, errSchemaChanged) {
 		err = fault.New(fault.Unsupported,
 			"the table's schema has changed since live query %q was compiled; try again", id)
 	}
@@ -124,7 +124,7 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 
 // tracer is one Trace.
 type tracer struct {
-	*reading
+	*storeRead
 	pk      []byte
 	im      images
 	was, is bool // the row of im matches before and after its change
@@ -150,14 +150,14 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 		if i+1 < len(versions) {
 			next = versions[i+1].Seq
 		}
-		step, err := t.judge(before, last, next)
+		step, err := t.traceChange(before, last, next)
 		if err != nil {
 			return nil, err
 		}
 		steps = append(steps, step)
 	}
-	if t.sub.kept != nil {
-		step, known, err := t.standing(last)
+	if t.sub.resultSub != nil {
+		step, known, err := t.finalStep(last)
 		if err != nil {
 			return nil, err
 		}
@@ -170,7 +170,7 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 
 // versions returns the latest versions of a row, at most so many, the oldest
 // first.
-func (r *reading) versions(ctx context.Context, pk []byte, most int) (
+func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 	out []row.Record, err error,
 ) {
 	now, found, err := r.rows.Get(ctx, r.view, r.user, pk)
@@ -204,12 +204,12 @@ func (r *reading) versions(ctx context.Context, pk []byte, most int) (
 	return out, nil
 }
 
-// judge says what became of the change from one version of a row to another.
+// traceChange says what became of the change from one version of a row to another.
 // next is the row's next change, 0 for none.
-func (t *tracer) judge(before, after *row.Record, next clock.Seq) (Step, error) {
+func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, error) {
 	step := Step{Seq: after.Seq, Op: Update}
 	if before != nil {
-		before = present(before)
+		before = unlessDeleted(before)
 	}
 	switch {
 	case after.Deleted:
@@ -217,16 +217,16 @@ func (t *tracer) judge(before, after *row.Record, next clock.Seq) (Step, error) 
 	case before == nil:
 		step.Op = Insert
 	}
-	t.im.set(after.Seq, before, present(after))
-	if t.sub.kept != nil {
-		err := t.judgeKept(&step, next)
+	t.im.set(after.Seq, before, unlessDeleted(after))
+	if t.sub.resultSub != nil {
+		err := t.traceResultChange(&step, next)
 		return step, err
 	}
-	e, err := judge(t.query, &t.im)
+	e, err := eventOf(t.query, &t.im)
 	if err != nil {
 		return step, err
 	}
-	if e != nil && !e.same {
+	if e != nil && !e.unchanged {
 		step.Type, step.Reason = e.Type, e.Reason
 		step.Outcome, step.At = t.sub.outcome(after.Seq)
 		return step, nil
@@ -253,7 +253,8 @@ func (s *Subscription) outcome(seq clock.Seq) (Outcome, time.Time) {
 		return InSnapshot, at
 	case s.state == lagging && seq > s.pos:
 		return Lagging, at
-	case s.state == live && (seq > s.shard.told || s.at.event != nil && seq >= s.at.event.Seq):
+	case s.state == live &&
+		(seq > s.shard.queuedSeq || s.queuePos.event != nil && seq >= s.queuePos.event.Seq):
 		return Queued, at
 	case s.opts.Policy == Conflate && reaches:
 		return Conflated, at

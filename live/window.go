@@ -19,9 +19,9 @@ import (
 // change costs a read by key and a place in a list. The table is read again
 // when the reserve is used up, or history does not reach back.
 type window struct {
-	rows  []*entry // by sort: the first of all that match
-	whole bool     // there are no others
-	full  int      // rows that are kept at most
+	rows     []*entry // by sort: the first of all that match
+	complete bool     // there are no others
+	capacity int      // rows that are kept at most
 }
 
 // Bounds of the reserve, which is a quarter of the rows.
@@ -33,74 +33,74 @@ const (
 // reserveFor returns how many rows are stored beyond a window of the given size.
 func reserveFor(rows int) int { return min(max(rows/4, minReserve), maxReserve) }
 
-// keep implements keeper.
-func (w *window) keep(
-	ctx context.Context, g *glance, since clock.Seq, most int,
+// maintain implements keeper.
+func (w *window) maintain(
+	ctx context.Context, rr *resultRead, since clock.Seq, most int,
 ) (entries []*entry, more bool, err error) {
-	w.full = most + reserveFor(most)
+	w.capacity = most + reserveFor(most)
 	current := false
 	if since > 0 {
-		if current, err = w.update(ctx, g, since); err != nil {
+		if current, err = w.update(ctx, rr, since); err != nil {
 			return nil, false, err
 		}
 	}
-	if current && g.expired > 0 {
-		w.rows = slices.DeleteFunc(w.rows, func(e *entry) bool { return e.seq < g.expired })
+	if current && rr.expiredBelow > 0 {
+		w.rows = slices.DeleteFunc(w.rows, func(e *entry) bool { return e.seq < rr.expiredBelow })
 	}
-	if !current || len(w.rows) < most && !w.whole {
-		if err := w.fill(ctx, g); err != nil {
+	if !current || len(w.rows) < most && !w.complete {
+		if err := w.fill(ctx, rr); err != nil {
 			return nil, false, err
 		}
 	}
 	shown := min(most, len(w.rows))
-	return slices.Clone(w.rows[:shown]), shown < len(w.rows) || !w.whole, nil
+	return slices.Clone(w.rows[:shown]), shown < len(w.rows) || !w.complete, nil
 }
 
 // update takes the changes after since. It returns false when there are too
 // many, or history lacks some.
-func (w *window) update(ctx context.Context, g *glance, since clock.Seq) (bool, error) {
-	pks, err := g.changed(ctx, since, w.full+g.hub.opts.ScanRows)
+func (w *window) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
+	pks, err := rr.changedKeys(ctx, since, w.capacity+rr.hub.opts.ScanRows)
 	if pks == nil || err != nil {
 		return false, err
 	}
 	var vals []value.Value
 	for pk := range pks {
 		w.remove(pk)
-		rec, found, err := g.rows.Get(ctx, g.view, g.user, []byte(pk))
+		rec, found, err := rr.rows.Get(ctx, rr.view, rr.user, []byte(pk))
 		if err != nil {
 			return false, err
 		}
 		if !found {
 			continue
 		}
-		if vals, err = w.offer(g, []byte(pk), rec, vals); err != nil {
+		if vals, err = w.offer(rr, []byte(pk), rec, vals); err != nil {
 			return false, err
 		}
 	}
-	w.cut(g)
+	w.trim(rr)
 	return true, nil
 }
 
-// changed returns the keys that have changed after since, nil for more than
+// changedKeys returns the keys that have changed after since, nil for more than
 // most, or when history does not reach back.
-func (g *glance) changed(ctx context.Context, since clock.Seq, most int) (
+func (rr *resultRead) changedKeys(ctx context.Context, since clock.Seq, most int) (
 	pks map[string]bool, err error,
 ) {
-	if ok, err := g.covers(since); err != nil || !ok {
+	if ok, err := rr.hasHistory(since); err != nil || !ok {
 		return nil, err
 	}
-	changes := g.rows.Changes(ctx, g.view, g.user, since)
+	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	pks = make(map[string]bool)
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
+		if n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
 		if n > most {
 			return nil, nil
 		}
 		pk := changes.Entry().PK
-		if err := g.work.memory.Grow(int64(keyOverhead + len(pk))); err != nil {
+		if err := rr.work.memory.Grow(int64(keyOverhead + len(pk))); err != nil {
 			return nil, err
 		}
 		pks[string(pk)] = true
@@ -116,37 +116,37 @@ func (w *window) remove(pk string) {
 
 // offer puts a row into the window when it matches and belongs there. It
 // decodes into the memory of decoded and returns that.
-func (w *window) offer(g *glance, pk []byte, rec row.Record, decoded []value.Value) (
+func (w *window) offer(rr *resultRead, pk []byte, rec row.Record, decoded []value.Value) (
 	[]value.Value, error,
 ) {
-	decoded, match, err := g.match(rec, decoded)
+	decoded, match, err := rr.match(rec, decoded)
 	if err != nil || !match {
 		return decoded, err
 	}
-	vals := asRead(g.query.Table, decoded)
-	sort, err := sortKey(g.query.Window, pk, vals)
+	vals := queryRow(rr.query.Table, decoded)
+	sort, err := sortKey(rr.query.Window, pk, vals)
 	if err != nil {
 		return decoded, err
 	}
 	at, _ := slices.BinarySearchFunc(w.rows, sort, bySort)
-	if at == len(w.rows) && !w.whole { // others may stand before it
+	if at == len(w.rows) && !w.complete { // others may stand before it
 		return decoded, nil
 	}
-	e, err := newEntry(g.query, pk, sort, rec, vals)
+	e, err := newEntry(rr.query, pk, sort, rec, vals)
 	if err == nil {
-		w.rows, err = slices.Insert(w.rows, at, e), g.memory.Grow(e.size())
+		w.rows, err = slices.Insert(w.rows, at, e), rr.memory.Grow(e.size())
 	}
 	return decoded, err
 }
 
 func bySort(e *entry, sort string) int { return strings.Compare(e.sort, sort) }
 
-func (w *window) cut(g *glance) {
-	if len(w.rows) > w.full {
-		for _, e := range w.rows[w.full:] {
-			g.memory.Shrink(e.size())
+func (w *window) trim(rr *resultRead) {
+	if len(w.rows) > w.capacity {
+		for _, e := range w.rows[w.capacity:] {
+			rr.memory.Shrink(e.size())
 		}
-		w.rows, w.whole = slices.Delete(w.rows, w.full, len(w.rows)), false
+		w.rows, w.complete = slices.Delete(w.rows, w.capacity, len(w.rows)), false
 	}
 }
 
@@ -178,7 +178,7 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 		return nil, err
 	}
 	e := &entry{id: string(pk), sort: sort, row: projected, seq: rec.Seq}
-	if text := runText(q.Table, rec, vals); !text.IsNull() {
+	if text := appendedText(q.Table, rec, vals); !text.IsNull() {
 		if i := slices.Index(projected, text); i >= 0 {
 			e.text = projected[i]
 		}
@@ -190,25 +190,26 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 }
 
 // fill reads the window from the table.
-func (w *window) fill(ctx context.Context, g *glance) error {
+func (w *window) fill(ctx context.Context, rr *resultRead) error {
 	w.rows = nil
-	return g.readBest(ctx, g.query.Path, w.full, func(path *predicate.Path, budget int) (bool, error) {
+	read := func(path *predicate.Path, budget int) (bool, error) {
 		for _, e := range w.rows { // of the previous attempt
-			g.memory.Shrink(e.size())
+			rr.memory.Shrink(e.size())
 		}
-		return w.fillFrom(ctx, g, path, budget)
-	})
+		return w.fillFrom(ctx, rr, path, budget)
+	}
+	return rr.readBest(ctx, rr.query.Path, w.capacity, read)
 }
 
 // fillFrom reads up to budget rows of a path. It stops once the path's order shows that no later
 // row can belong in the window.
-func (w *window) fillFrom(ctx context.Context, g *glance, path *predicate.Path, budget int) (
+func (w *window) fillFrom(ctx context.Context, rr *resultRead, path *predicate.Path, budget int) (
 	done bool, err error,
 ) {
-	w.rows, w.whole = make([]*entry, 0, min(w.full, 2*maxReserve)), true
+	w.rows, w.complete = make([]*entry, 0, min(w.capacity, 2*maxReserve)), true
 	wanted := 0
 	if path.Sorted || path.Rank != nil {
-		wanted = w.full + 1
+		wanted = w.capacity + 1
 	}
 	var rank, lastRank []byte
 	visit := func(pk []byte, rec row.Record, vals []value.Value) (_ bool, err error) {
@@ -221,37 +222,37 @@ func (w *window) fillFrom(ctx context.Context, g *glance, path *predicate.Path, 
 				return false, nil
 			}
 		}
-		if err = w.collect(g, pk, rec, vals); len(w.rows) > 2*w.full {
-			w.order(g)
+		if err = w.collect(rr, pk, rec, vals); len(w.rows) > 2*w.capacity {
+			w.sortAndTrim(rr)
 		}
 		return !path.Sorted || !w.overflows(), err
 	}
-	done, err = g.matching(ctx, path, wanted, budget, visit)
-	w.order(g)
+	done, err = rr.scanMatches(ctx, path, wanted, budget, visit)
+	w.sortAndTrim(rr)
 	return done, err
 }
 
 // overflows reports whether fill has found more rows than the window stores.
-func (w *window) overflows() bool { return !w.whole || len(w.rows) > w.full }
+func (w *window) overflows() bool { return !w.complete || len(w.rows) > w.capacity }
 
 // collect appends a row that matches.
-func (w *window) collect(g *glance, pk []byte, rec row.Record, vals []value.Value) error {
-	sort, err := sortKey(g.query.Window, pk, vals)
+func (w *window) collect(rr *resultRead, pk []byte, rec row.Record, vals []value.Value) error {
+	sort, err := sortKey(rr.query.Window, pk, vals)
 	if err != nil {
 		return err
 	}
-	if !w.whole && len(w.rows) >= w.full && sort > w.rows[w.full-1].sort {
+	if !w.complete && len(w.rows) >= w.capacity && sort > w.rows[w.capacity-1].sort {
 		return nil // behind rows that are sorted and enough
 	}
-	e, err := newEntry(g.query, pk, sort, rec, vals)
+	e, err := newEntry(rr.query, pk, sort, rec, vals)
 	if err == nil {
-		w.rows, err = append(w.rows, e), g.memory.Grow(e.size())
+		w.rows, err = append(w.rows, e), rr.memory.Grow(e.size())
 	}
 	return err
 }
 
-// order sorts what was collected and cuts what is beyond the window.
-func (w *window) order(g *glance) {
+// sortAndTrim sorts what was collected and cuts what is beyond the window.
+func (w *window) sortAndTrim(rr *resultRead) {
 	slices.SortFunc(w.rows, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
-	w.cut(g)
+	w.trim(rr)
 }

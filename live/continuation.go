@@ -9,11 +9,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// follow begins s after old, whose table has got another schema or was
+// continueAfter begins s after old, whose table has got another schema or was
 // truncated, and reports whether old's subscriber had been told anything. It
 // had a cursor and its rows are still a base: they go on with what follows the
 // cursor. Otherwise they begin again.
-func (s *Subscription) follow(old *Subscription, q *predicate.Query) bool {
+func (s *Subscription) continueAfter(old *Subscription, q *predicate.Query) bool {
 	old.shard.mu.Lock()
 	known, before := old.known, old.group.query
 	old.shard.mu.Unlock()
@@ -24,25 +24,25 @@ func (s *Subscription) follow(old *Subscription, q *predicate.Query) bool {
 	s.known = Known{Version: known.Version, Cursor: cursor}
 	s.out = []Message{schemaOf(q)}
 	switch {
-	case cursor != 0 && sameBase(before, q):
-		if old.sight != nil {
-			s.sight = old.sight
-			s.sight.held = nil // its commit is told again
+	case cursor != 0 && rowsStayValid(before, q):
+		if old.visible != nil {
+			s.visible = old.visible
+			s.visible.held = nil // its commit is told again
 		}
-		s.opts.From, s.quiet, s.state = &cursor, true, resuming
+		s.opts.From, s.silentResume, s.state = &cursor, true, resuming
 	case cursor == 0 && old.opts.From != nil && sameViews(before, q):
 		// It had not resumed yet, and does now.
 	default:
-		s.beginAgain(RowsChanged)
+		s.startWithResync(RowsChanged)
 	}
 	return true
 }
 
-// sameBase reports whether rows that were told for a query are what the same
+// rowsStayValid reports whether rows that were told for a query are what the same
 // query over a later definition of its table would have told: no column has
 // taken the place of another. One that is gone is none that the query names,
 // since it still compiles, and so is one that came since.
-func sameBase(before, now *predicate.Query) bool {
+func rowsStayValid(before, now *predicate.Query) bool {
 	if now.Kind() != predicate.Rows || before.Table.ID != now.Table.ID || !sameViews(before, now) ||
 		!slices.Equal(before.Columns, now.Columns) {
 		return false
@@ -76,8 +76,8 @@ type Known struct {
 	Groups string `json:"groups,omitempty"`
 }
 
-// void returns what is known by who is told to forget its rows.
-func (k Known) void() Known { return Known{Version: k.Version, Part: true} }
+// afterResync returns what is known by who is told to forget its rows.
+func (k Known) afterResync() Known { return Known{Version: k.Version, Part: true} }
 
 // Note updates k with a message that was delivered to the subscriber.
 func (k *Known) Note(m Message) {
@@ -96,7 +96,7 @@ func (k *Known) Note(m Message) {
 	case Progress:
 		k.Cursor, k.Groups = max(k.Cursor, m.Seq), cmp.Or(m.Groups, k.Groups)
 	case Resync:
-		*k = k.void()
+		*k = k.afterResync()
 	}
 }
 
@@ -108,15 +108,15 @@ func (s *Subscription) Known() Known {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	k := s.known
-	if s.kept != nil && (s.kept.older > 0 || s.kept.size != s.kept.result.size) {
+	if rs := s.resultSub; rs != nil && (rs.olderWanted > 0 || rs.size != rs.result.size) {
 		k.Part = true
 	}
 	return k
 }
 
-// goOn begins s behind what its subscriber knows, and reports whether it knows
+// continueFromKnown begins s behind what its subscriber knows, and reports whether it knows
 // anything. Only what can't be gone on from is told, by a Schema or a Resync.
-func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
+func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 	if k.Version == 0 {
 		return false
 	}
@@ -128,13 +128,13 @@ func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
 	}
 	switch {
 	case changed && (k.Cursor != 0 || k.Part):
-		s.beginAgain(RowsChanged)
+		s.startWithResync(RowsChanged)
 	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // which rows are shown is not known
-		k.Last > k.Cursor && s.kept != nil,                                  // a part of a difference
+		k.Last > k.Cursor && s.resultSub != nil,                             // a part of a difference
 		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // what went is gone
-		s.beginAgain(StateNotKept)
+		s.startWithResync(StateNotKept)
 	case k.Cursor != 0:
-		s.opts.From, s.quiet, s.state = &k.Cursor, true, resuming
+		s.opts.From, s.silentResume, s.state = &k.Cursor, true, resuming
 	}
 	return true
 }
@@ -143,9 +143,9 @@ func schemaOf(q *predicate.Query) Schema {
 	return Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.DefinitionVersion()}
 }
 
-// beginAgain has s begin with a snapshot, whatever its subscriber knows.
-func (s *Subscription) beginAgain(why ResyncReason) {
-	s.known = s.known.void() // also when s ends before it is polled
+// startWithResync has s begin with a snapshot, whatever its subscriber knows.
+func (s *Subscription) startWithResync(why ResyncReason) {
+	s.known = s.known.afterResync() // also when s ends before it is polled
 	s.opts.From, s.state = nil, loading
 	s.out = append(s.out, Resync{Reason: why})
 }

@@ -41,15 +41,15 @@ func readsMembers(q *predicate.Query) bool { return q.Rerun != nil && len(q.Reru
 // that the user has joined or left the group. An empty id stands for any member. The change must
 // already be visible to the query. MemberChanged does not block.
 func (s *Subscription) MemberChanged(user ident.UserID) {
-	if s.kept == nil {
+	if s.resultSub == nil {
 		return
 	}
 	var wake []*Subscription
 	s.shard.mu.Lock()
-	if r := s.kept.result; s.state != ended && r != nil && readsMembers(r.query) {
+	if r := s.resultSub.result; s.state != ended && r != nil && readsMembers(r.query) {
 		r.members.add(user)
-		if r.touchLocked(0); !r.resting {
-			wake = r.stirLocked(nil)
+		if r.touchLocked(0); !r.paused {
+			wake = r.markSubscribersLocked(nil)
 		}
 	}
 	s.shard.mu.Unlock()
@@ -59,7 +59,7 @@ func (s *Subscription) MemberChanged(user ident.UserID) {
 }
 
 // touchLocked marks the result as outdated by the commits up to applied.
-func (r *keptResult) touchLocked(applied clock.Seq) {
+func (r *materializedResult) touchLocked(applied clock.Seq) {
 	if readsMembers(r.query) {
 		applied = max(applied, r.touched+1, r.pos+1)
 	}
@@ -67,7 +67,7 @@ func (r *keptResult) touchLocked(applied clock.Seq) {
 }
 
 // takeMemberChanges must be called before the view for an update is opened.
-func (r *keptResult) takeMemberChanges() (changes memberChanges) {
+func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	if !readsMembers(r.query) {
 		return changes
 	}
@@ -78,12 +78,12 @@ func (r *keptResult) takeMemberChanges() (changes memberChanges) {
 }
 
 // nextSeq returns the seq of the version that was computed from g.
-func (r *keptResult) nextSeq(g *glance) clock.Seq {
+func (r *materializedResult) nextSeq(rr *resultRead) clock.Seq {
 	if !readsMembers(r.query) {
-		return g.applied
+		return rr.applied
 	}
-	seq := g.applied
-	if !g.members.empty() { // a Progress message may have carried the shard's seq already
+	seq := rr.applied
+	if !rr.members.empty() { // a Progress message may have carried the shard's seq already
 		seq++
 	}
 	r.ownSeq = max(seq, r.ownSeq+1, r.touchedBefore)
@@ -91,7 +91,7 @@ func (r *keptResult) nextSeq(g *glance) clock.Seq {
 }
 
 // keepTouchedLocked keeps the result outdated if it was touched during the update that set r.pos.
-func (r *keptResult) keepTouchedLocked() {
+func (r *materializedResult) keepTouchedLocked() {
 	if readsMembers(r.query) && r.touched > r.touchedBefore {
 		r.touched = max(r.touched, r.pos+1)
 	}
@@ -99,14 +99,14 @@ func (r *keptResult) keepTouchedLocked() {
 
 // addMemberKeys adds the keys of the changed members. It returns false if the whole query must be
 // run instead.
-func (k *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
+func (m *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
 	if changes.empty() {
 		return true
 	}
-	if changes.all || k.discard > 0 {
+	if changes.all || m.discard > 0 {
 		return false
 	}
-	for _, route := range k.plan.MemberRoutes {
+	for _, route := range m.plan.MemberRoutes {
 		if route < 0 {
 			return false
 		}
@@ -116,5 +116,5 @@ func (k *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) boo
 			dirty.add(source, []value.Value{value.NewText(string(user))})
 		}
 	}
-	return len(dirty.parts) <= max(len(k.rows)/2, minDirtyKeys)
+	return len(dirty.parts) <= max(len(m.rows)/2, minDirtyKeys)
 }

@@ -17,7 +17,7 @@ import (
 type valueIndex struct {
 	table   *ddl.Table
 	columns []predicate.Equal // the values are not looked at
-	groups  map[string]map[*group]struct{}
+	groups  map[string]map[*queryGroup]struct{}
 }
 
 // indexKey is which columns of which version of a table.
@@ -44,10 +44,10 @@ func valuesOf(q *predicate.Query) string {
 
 // add makes a group found by the values of its query, or by every change when
 // it asks for none.
-func (f *feed) add(g *group) {
+func (f *feed) add(g *queryGroup) {
 	f.groups++
 	if len(g.query.Equal) == 0 {
-		g.at = len(f.scanned)
+		g.scanIndex = len(f.scanned)
 		f.scanned = append(f.scanned, g)
 		return
 	}
@@ -55,7 +55,7 @@ func (f *feed) add(g *group) {
 	x := f.byValue[k]
 	if x == nil {
 		x = &valueIndex{
-			table: g.query.Table, columns: g.query.Equal, groups: make(map[string]map[*group]struct{}),
+			table: g.query.Table, columns: g.query.Equal, groups: make(map[string]map[*queryGroup]struct{}),
 		}
 		if f.byValue == nil {
 			f.byValue = make(map[indexKey]*valueIndex, 1)
@@ -64,16 +64,16 @@ func (f *feed) add(g *group) {
 	}
 	values := valuesOf(g.query)
 	if x.groups[values] == nil {
-		x.groups[values] = make(map[*group]struct{}, 1)
+		x.groups[values] = make(map[*queryGroup]struct{}, 1)
 	}
 	x.groups[values][g] = struct{}{}
 }
 
 // remove undoes add.
-func (f *feed) remove(g *group) {
+func (f *feed) remove(g *queryGroup) {
 	f.groups--
 	if len(g.query.Equal) == 0 {
-		f.unscan(g)
+		f.removeScanned(g)
 		return
 	}
 	k := indexKeyOf(g.query)
@@ -91,10 +91,10 @@ func (f *feed) remove(g *group) {
 	}
 }
 
-func (f *feed) unscan(g *group) {
+func (f *feed) removeScanned(g *queryGroup) {
 	last := len(f.scanned) - 1
-	f.scanned[g.at] = f.scanned[last]
-	f.scanned[g.at].at = g.at
+	f.scanned[g.scanIndex] = f.scanned[last]
+	f.scanned[g.scanIndex].scanIndex = g.scanIndex
 	f.scanned[last] = nil
 	f.scanned = f.scanned[:last]
 }
@@ -108,9 +108,9 @@ type lookup struct {
 	all    bool
 }
 
-// lookups reads the values of each change, with no lock held. It leaves out the indexes that
+// computeLookups reads the values of each change, with no lock held. It leaves out the indexes that
 // exceed the budget.
-func (j *job) lookups(im *images) {
+func (j *feedJob) computeLookups(im *images) {
 	for i := 0; i < len(j.changes) && len(j.indexes) > 0; i++ {
 		c := j.changes[i]
 		im.owner = c.User
@@ -118,7 +118,7 @@ func (j *job) lookups(im *images) {
 		j.indexes = slices.DeleteFunc(j.indexes, func(x *valueIndex) bool {
 			l, ok := x.lookup(im, j.budget)
 			if l.change = i; ok {
-				j.looked = append(j.looked, l)
+				j.lookups = append(j.lookups, l)
 			} else {
 				j.unindexed = append(j.unindexed, x)
 			}
@@ -180,12 +180,12 @@ func (x *valueIndex) values(row []value.Value) string {
 
 // findLocked adds the groups that the changes concern and that have somebody
 // to tell. Where that exceeds the budget, it adds all groups of an index as postponed.
-func (j *job) findLocked() {
-	if len(j.looked)+len(j.unindexed) == 0 {
+func (j *feedJob) findLocked() {
+	if len(j.lookups)+len(j.unindexed) == 0 {
 		return
 	}
-	found := make(map[*group]*groupJob)
-	jobOf := func(g *group) *groupJob {
+	found := make(map[*queryGroup]*groupJob)
+	jobOf := func(g *queryGroup) *groupJob {
 		gj := found[g]
 		if gj == nil {
 			gj = newGroupJob(g)
@@ -194,7 +194,7 @@ func (j *job) findLocked() {
 		return gj
 	}
 	j.touched = make([][]*groupJob, len(j.changes))
-	take := func(i int, groups map[*group]struct{}) {
+	take := func(i int, groups map[*queryGroup]struct{}) {
 		j.budget.left -= len(groups) * matchWork
 		for g := range groups {
 			if g.live == 0 {
@@ -205,7 +205,7 @@ func (j *job) findLocked() {
 			}
 		}
 	}
-	for _, l := range j.looked {
+	for _, l := range j.lookups {
 		if j.budget.exhausted() { // any group may be concerned by the remaining changes
 			j.unindexed = append(j.unindexed, j.indexes...)
 			break
@@ -230,5 +230,5 @@ func (j *job) findLocked() {
 			}
 		}
 	}
-	j.looked = nil
+	j.lookups = nil
 }

@@ -19,9 +19,9 @@ import (
 // rows that a predicate.Query reads: _seq, _updated, _deleted.
 const systemColumns = 3
 
-// errSchema ends a reading because a row was written with a newer schema than
+// errSchemaChanged ends a reading because a row was written with a newer schema than
 // that of the query.
-var errSchema = errors.New("live: the schema of the table has changed")
+var errSchemaChanged = errors.New("live: the schema of the table has changed")
 
 // decodeRow decodes r, a row of owner, into dst's memory: whose it is, and then the row that
 // queries over t read; see asRead.
@@ -33,7 +33,7 @@ func decodeRow(
 	}
 	reader, err := source.Reader(t, r.Schema)
 	if err != nil && r.Schema > t.Version {
-		return nil, errSchema
+		return nil, errSchemaChanged
 	} else if err != nil {
 		return nil, err
 	}
@@ -52,8 +52,8 @@ func decodeRow(
 		value.NewBool(r.Deleted)), nil
 }
 
-// asRead returns what queries over t read of a row that decodeRow has decoded.
-func asRead(t *ddl.Table, decoded []value.Value) []value.Value {
+// queryRow returns what queries over t read of a row that decodeRow has decoded.
+func queryRow(t *ddl.Table, decoded []value.Value) []value.Value {
 	if t.Bare == nil && len(decoded) > 0 {
 		return decoded[1:]
 	}
@@ -102,7 +102,7 @@ func (im *images) load(t *ddl.Table) (err error) {
 		}
 		im.table = t
 	}
-	im.before, im.after = asRead(t, im.decoded[0]), asRead(t, im.decoded[1])
+	im.before, im.after = queryRow(t, im.decoded[0]), queryRow(t, im.decoded[1])
 	return nil
 }
 
@@ -112,22 +112,22 @@ func (im *images) loadChange(changes *table.Changes, t *ddl.Table) error {
 	if err != nil {
 		return err
 	}
-	im.set(changes.Entry().Seq, present(before), present(after))
+	im.set(changes.Entry().Seq, unlessDeleted(before), unlessDeleted(after))
 	return im.load(t)
 }
 
-// composer turns the changes of whole commits into the events of one query. It
+// eventBuilder turns the changes of whole commits into the events of one query. It
 // holds the last event of a commit back until the commit's end, since what
 // follows in the commit may not concern the query.
-type composer struct {
-	query *predicate.Query
-	keyed bool // somebody who left rows out is told
-	held  *Event
+type eventBuilder struct {
+	query        *predicate.Query
+	needsRowKeys bool // somebody who left rows out is told
+	held         *Event
 }
 
 // add judges a change and appends the events that are complete.
-func (c *composer) add(out []*Event, im *images, last bool) ([]*Event, error) {
-	e, err := judge(c.query, im)
+func (c *eventBuilder) add(out []*Event, im *images, last bool) ([]*Event, error) {
+	e, err := eventOf(c.query, im)
 	if err != nil {
 		return out, err
 	}
@@ -148,8 +148,8 @@ func (c *composer) add(out []*Event, im *images, last bool) ([]*Event, error) {
 }
 
 // hold holds e back, and appends the event that was held before.
-func (c *composer) hold(out []*Event, im *images, e *Event) []*Event {
-	if c.keyed && e.id == "" {
+func (c *eventBuilder) hold(out []*Event, im *images, e *Event) []*Event {
+	if c.needsRowKeys && e.id == "" {
 		e.setID(im.pk)
 	}
 	if c.held != nil {
@@ -160,7 +160,7 @@ func (c *composer) hold(out []*Event, im *images, e *Event) []*Event {
 }
 
 // flush ends a commit.
-func (c *composer) flush(out []*Event) []*Event {
+func (c *eventBuilder) flush(out []*Event) []*Event {
 	if c.held == nil {
 		return out
 	}
@@ -170,9 +170,9 @@ func (c *composer) flush(out []*Event) []*Event {
 	return out
 }
 
-// judge returns the event that a change is for q, nil when it is none: the row
+// eventOf returns the event that a change is for q, nil when it is none: the row
 // matches neither before nor after, or nothing that q shows has changed.
-func judge(q *predicate.Query, im *images) (*Event, error) {
+func eventOf(q *predicate.Query, im *images) (*Event, error) {
 	if err := im.load(q.Table); err != nil {
 		return nil, err
 	}
@@ -203,9 +203,9 @@ func judge(q *predicate.Query, im *images) (*Event, error) {
 // p.now.
 func newEvent(p projectedChange, im *images) *Event {
 	q, was, is, old, now := p.query, p.was, p.is, p.old, p.now
-	e := &Event{Seq: im.seq, row: im.seq, Columns: q.Columns}
+	e := &Event{Seq: im.seq, rowSeq: im.seq, Columns: q.Columns}
 	if q.Table.TTL > 0 && im.old != nil {
-		e.old = im.old.Seq
+		e.oldSeq = im.old.Seq
 	}
 	if is {
 		e.Rows = [][]value.Value{now}
@@ -223,7 +223,7 @@ func newEvent(p projectedChange, im *images) *Event {
 		}
 		e.setOld(q, im.before, old, nil)
 	default:
-		if e.same = equal(old, now); e.same && !im.ages(q.Table.TTL) {
+		if e.unchanged = equal(old, now); e.unchanged && !im.oldMayHaveExpired(q.Table.TTL) {
 			return nil
 		}
 		e.Type = Update
@@ -246,9 +246,9 @@ func (e *Event) detach(im *images) {
 	}
 }
 
-// ages reports whether the old row of a stream has expired, or is so close to it that who
+// oldMayHaveExpired reports whether the old row of a stream has expired, or is so close to it that who
 // has begun meanwhile may lack it.
-func (im *images) ages(ttl time.Duration) bool {
+func (im *images) oldMayHaveExpired(ttl time.Duration) bool {
 	return im.old.Seq < clock.ExpiredBelow(im.seq.Time().Add(time.Second), ttl)
 }
 

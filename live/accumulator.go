@@ -9,53 +9,53 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// tally is what is known of the values of one aggregate in a group.
-type tally struct {
-	n     int64     // values, or rows
-	sum   exact.Sum // of whole numbers, or of decimals without their point
-	most  value.Value
-	alike int64 // values that are equal to most
-	lost  bool  // most left, and has to be searched for
+// accumulator is what is known of the values of one aggregate in a group.
+type accumulator struct {
+	n       int64     // values, or rows
+	sum     exact.Sum // of whole numbers, or of decimals without their point
+	extreme value.Value
+	ties    int64 // values that are equal to most
+	stale   bool  // most left, and has to be searched for
 }
 
 // count adds a value, or takes it out.
-func (t *tally) count(c predicate.Cell, v value.Value, in bool) {
+func (a *accumulator) count(c predicate.Cell, v value.Value, in bool) {
 	if in {
-		t.n++
+		a.n++
 	} else {
-		t.n--
+		a.n--
 	}
 	switch c.Call {
 	case predicate.Sum, predicate.Average:
-		t.add(c, v, in)
+		a.add(c, v, in)
 	case predicate.Least, predicate.Greatest:
 		switch {
 		case in:
-			if t.rank(c, v) { // beyond the one that left, so beyond all others
-				t.lost = false
+			if a.offerExtreme(c, v) { // beyond the one that left, so beyond all others
+				a.stale = false
 			}
-		case value.Compare(v, t.most) == 0:
-			t.alike--
-			t.lost = t.lost || t.alike == 0 && t.n > 0
+		case value.Compare(v, a.extreme) == 0:
+			a.ties--
+			a.stale = a.stale || a.ties == 0 && a.n > 0
 		}
-		if t.n == 0 {
-			*t = tally{}
+		if a.n == 0 {
+			*a = accumulator{}
 		}
 	}
 }
 
-func (t *tally) add(c predicate.Cell, v value.Value, in bool) {
+func (a *accumulator) add(c predicate.Cell, v value.Value, in bool) {
 	var n *big.Int
 	switch v.Kind().Form() {
 	case value.FormInt:
 		if in {
-			t.sum.Add(v.Int())
+			a.sum.Add(v.Int())
 			return
 		}
 		n = big.NewInt(v.Int())
 	case value.FormUint:
 		if in {
-			t.sum.AddUint(v.Uint())
+			a.sum.AddUint(v.Uint())
 			return
 		}
 		n = new(big.Int).SetUint64(v.Uint())
@@ -63,45 +63,45 @@ func (t *tally) add(c predicate.Cell, v value.Value, in bool) {
 		n = unscaled(v.Str(), c.Scale)
 	}
 	if in {
-		t.sum.AddBig(n)
+		a.sum.AddBig(n)
 	} else {
-		t.sum.Remove(n)
+		a.sum.Remove(n)
 	}
 }
 
-// rank looks whether v is the least or greatest, or equal to it.
-func (t *tally) rank(c predicate.Cell, v value.Value) bool {
+// offerExtreme looks whether v is the least or greatest, or equal to it.
+func (a *accumulator) offerExtreme(c predicate.Cell, v value.Value) bool {
 	order := -1
-	if !t.most.IsNull() {
-		order = value.Compare(v, t.most)
+	if !a.extreme.IsNull() {
+		order = value.Compare(v, a.extreme)
 		if c.Call == predicate.Greatest {
 			order = -order
 		}
 	}
 	switch {
 	case order == 0:
-		t.alike++
+		a.ties++
 	case order < 0:
-		t.most, t.alike = detached(v), 1
+		a.extreme, a.ties = detached(v), 1
 	}
 	return order <= 0
 }
 
 // value returns the aggregate.
-func (t *tally) value(c predicate.Cell) value.Value {
+func (a *accumulator) value(c predicate.Cell) value.Value {
 	switch {
 	case c.Call == predicate.Count:
-		return value.NewBigInt(t.n)
-	case t.n == 0:
+		return value.NewBigInt(a.n)
+	case a.n == 0:
 		return value.NullValue
 	case c.Call == predicate.Sum:
-		return value.NewString(value.Decimal, scaled(t.sum.String(), c.Scale))
+		return value.NewString(value.Decimal, scaled(a.sum.String(), c.Scale))
 	case c.Call == predicate.Average:
-		return value.NewString(value.Decimal, scaled(t.sum.Average(t.n), c.Scale))
-	case t.most.Kind() != c.Kind: // a Timestamp, shown as a DateTime
-		return value.NewInt(c.Kind, t.most.Int())
+		return value.NewString(value.Decimal, scaled(a.sum.Average(a.n), c.Scale))
+	case a.extreme.Kind() != c.Kind: // a Timestamp, shown as a DateTime
+		return value.NewInt(c.Kind, a.extreme.Int())
 	}
-	return t.most
+	return a.extreme
 }
 
 // unscaled returns a decimal as a whole number of its last digits.

@@ -14,41 +14,44 @@ import (
 
 // watch gives a new group the kept result that its query has, unless it is one
 // of rows. The caller holds sh.mu.
-func (sh *shard) watch(h *Hub, g *group) {
+func (sh *shard) watch(h *Hub, g *queryGroup) {
 	if g.query.Kind() == predicate.Rows {
 		return
 	}
-	g.kept = newResult(h, sh, g)
-	g.kept.family = sh.joinFamilyLocked(g)
+	g.result = newResult(h, sh, g)
+	g.result.family = sh.joinFamilyLocked(g)
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
-		sh.watched[k] = append(sh.watched[k], g.kept)
+		sh.watched[k] = append(sh.watched[k], g.result)
 	}
 }
 
 // unwatch lets go of the kept result of a group that is gone. The caller holds
 // sh.mu.
-func (sh *shard) unwatch(g *group) {
-	if g.kept == nil {
+func (sh *shard) unwatch(g *queryGroup) {
+	if g.result == nil {
 		return
 	}
-	g.kept.memory.Close()
+	g.result.memory.Close()
 	sh.leaveFamilyLocked(g)
-	if g.kept.rest != nil {
-		g.kept.rest.Stop()
+	if g.result.pauseTimer != nil {
+		g.result.pauseTimer.Stop()
 	}
+	isGroupResult := func(r *materializedResult) bool { return r == g.result }
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
-		left := slices.DeleteFunc(sh.watched[k], func(r *keptResult) bool { return r == g.kept })
+		left := slices.DeleteFunc(sh.watched[k], isGroupResult)
 		if sh.watched[k] = left; len(left) == 0 {
 			delete(sh.watched, k)
 		}
 	}
 }
 
-// stir notes that kept results are to be looked at again, and appends whom to
+// markOutdated notes that kept results are to be looked at again, and appends whom to
 // wake for it.
-func (sh *shard) stir(applied clock.Seq, changes []Change, wake []*Subscription) []*Subscription {
+func (sh *shard) markOutdated(
+	applied clock.Seq, changes []Change, wake []*Subscription,
+) []*Subscription {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if len(sh.watched) == 0 {
@@ -60,8 +63,8 @@ func (sh *shard) stir(applied clock.Seq, changes []Change, wake []*Subscription)
 			continue
 		}
 		for _, r := range sh.watched[feedKey{c.Table, c.User}] {
-			if r.touchLocked(applied); !r.resting {
-				wake = r.stirLocked(wake)
+			if r.touchLocked(applied); !r.paused {
+				wake = r.markSubscribersLocked(wake)
 			}
 		}
 	}
@@ -78,9 +81,9 @@ func (s *Subscription) tables() []*ddl.Table {
 	return s.group.query.Follows()
 }
 
-// follows reports whether changes of a table concern s.
-func (s *Subscription) follows(t ident.TableID) bool {
-	if s.table == t || s.kept == nil {
+// watchesTable reports whether changes of a table concern s.
+func (s *Subscription) watchesTable(t ident.TableID) bool {
+	if s.table == t || s.resultSub == nil {
 		return s.table == t
 	}
 	s.shard.mu.Lock()
@@ -89,7 +92,7 @@ func (s *Subscription) follows(t ident.TableID) bool {
 		func(f *ddl.Table) bool { return f.ID == t })
 }
 
-func compiled(q *predicate.Query) bool {
+func isCompiled(q *predicate.Query) bool {
 	switch {
 	case q == nil:
 		return false
@@ -119,8 +122,8 @@ func validIncremental(r *predicate.Rerun) bool {
 	return plan.Run != nil && plan.Routes >= 0 && plan.Offset >= 0 && plan.Limit >= 0
 }
 
-// checkKept checks what is asked of a query whose result is kept.
-func (h *Hub) checkKept(spec *Spec) error {
+// checkMaterialized checks what is asked of a query whose result is kept.
+func (h *Hub) checkMaterialized(spec *Spec) error {
 	q := spec.Query
 	if q.Kind() == predicate.Rows {
 		return nil

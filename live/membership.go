@@ -17,7 +17,7 @@ import (
 //
 // The end of the membership must already be in the published view.
 func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) {
-	for _, sub := range h.ofMember(s, group, member) {
+	for _, sub := range h.subscriptionsOfMember(s, group, member) {
 		sub.finish(Revoked, why)
 	}
 }
@@ -26,8 +26,8 @@ func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) 
 // re-evaluates those whose rows may depend on the role. The role must already be in the published
 // view.
 func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
-	for _, sub := range h.ofMember(s, group, member) {
-		if sub.Settle() && sub.kept != nil {
+	for _, sub := range h.subscriptionsOfMember(s, group, member) {
+		if sub.Settle() && sub.resultSub != nil {
 			sub.rerunWithNewRole()
 		}
 	}
@@ -36,23 +36,25 @@ func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
 // rerunWithNewRole discards a result that may have deleted rows, whose contents only some roles
 // see. The subscriber receives the difference, or a new snapshot if it was still loading one.
 func (s *Subscription) rerunWithNewRole() {
-	r := s.kept.result
-	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.kept.ownRerun != nil {
+	r := s.resultSub.result
+	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.resultSub.ownRerun != nil {
 		return // it reads no deleted rows, or all members share it
 	}
 	view, applied := s.hub.opts.Source.View(s.shard.id)
 	view.Release()
 	s.shard.mu.Lock()
 	r.touchLocked(applied)
-	r.resting, s.kept.roleChanged = false, true
-	wake := r.stirLocked(nil)
+	r.paused, s.resultSub.roleChanged = false, true
+	wake := r.markSubscribersLocked(nil)
 	s.shard.mu.Unlock()
 	for _, other := range wake {
 		other.notify()
 	}
 }
 
-func (h *Hub) ofMember(s ident.ShardID, group, member ident.UserID) (subs []*Subscription) {
+func (h *Hub) subscriptionsOfMember(
+	s ident.ShardID, group, member ident.UserID,
+) (subs []*Subscription) {
 	sh := h.shard(s)
 	if sh == nil {
 		return nil
@@ -93,7 +95,7 @@ func (s *Subscription) Settle() bool {
 // sharesGroupResult reports whether other members of a group may update the subscription's
 // incremental result.
 func (s *Subscription) sharesGroupResult() bool {
-	return s.kept != nil && s.kept.ownRerun != nil && s.kept.ownRerun.Incremental != nil
+	return s.resultSub != nil && s.resultSub.ownRerun != nil && s.resultSub.ownRerun.Incremental != nil
 }
 
 // withinPublished reports whether a member has read nothing newer than the published commits.
@@ -104,7 +106,7 @@ func (s *Subscription) withinPublished() bool {
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	return s.state == following && s.base < s.kept.pos && s.kept.pos <= s.shard.published
+	return s.state == liveResult && s.base < s.resultSub.pos && s.resultSub.pos <= s.shard.published
 }
 
 // allowsCursor reports whether the subscriber may resume after a cursor; see Spec.MayResume.
@@ -125,22 +127,22 @@ func (h *Hub) Regroup(s ident.ShardID, user ident.UserID) {
 		return
 	}
 	none := ident.GroupID(user).Owner()
-	var told []*Subscription
+	var subs []*Subscription
 	sh.mu.Lock()
 	for k, g := range sh.groups {
 		if k.feed.user == none {
-			told = append(told, g.subs...)
+			subs = append(subs, g.subs...)
 		}
 	}
 	sh.mu.Unlock()
-	for _, s := range told {
+	for _, s := range subs {
 		s.regroup.Store(true)
 		s.notify()
 	}
 }
 
 // OfGroups reports whether the subscription is a query over all groups; see [Spec].
-func (s *Subscription) OfGroups() bool { return s.groups }
+func (s *Subscription) OfGroups() bool { return s.ofGroups }
 
 // Regrouped reports whether the owner has joined or left a group since the last call to
 // Regrouped.

@@ -12,18 +12,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// telling is what one event of a kept result was.
-type telling struct {
+// loggedEvent is what one event of a kept result was.
+type loggedEvent struct {
 	id     uint64 // the hash of the entry's id, which may be as large as its row
 	change ChangeType
 	reason MatchReason
 }
 
-// maxTellings is the number of tellings that are known of one evaluation.
-const maxTellings = 100
+// maxEventsPerUpdate is the number of tellings that are known of one evaluation.
+const maxEventsPerUpdate = 100
 
-// maxLoggedTellings is the same for all evaluations in a log together.
-const maxLoggedTellings = 2 * maxTellings
+// maxLoggedEvents is the same for all evaluations in a log together.
+const maxLoggedEvents = 2 * maxEventsPerUpdate
 
 var idSeed = maphash.MakeSeed()
 
@@ -32,87 +32,87 @@ func hashID(id string) uint64 { return maphash.String(idSeed, id) }
 // evaluation is one step of a subscription from a version of its result to the
 // present one.
 type evaluation struct {
-	pos    clock.Seq // the result is that at it
-	made   time.Time // when the result was brought there
-	at     time.Time // when the last of events was handed out; zero until then
-	events int
-	told   []telling // the first of events
+	pos       clock.Seq // the result is that at it
+	updatedAt time.Time // when the result was brought there
+	at        time.Time // when the last of events was handed out; zero until then
+	events    int
+	logged    []loggedEvent // the first of events
 }
 
 // evaluationLog keeps the latest evaluations, in the order of pos.
 type evaluationLog struct {
-	kept     []evaluation
-	cut      bool // there were others before
-	tellings int  // in kept
+	entries   []evaluation
+	truncated bool // there were others before
+	events    int  // in kept
 }
 
 // add logs an evaluation. It drops the oldest ones to stay within the limits.
-func (l *evaluationLog) add(a answer, q *predicate.Query) {
-	e := evaluation{pos: a.pos, made: a.made, events: len(a.events)}
+func (l *evaluationLog) add(d resultDelta, q *predicate.Query) {
+	e := evaluation{pos: d.pos, updatedAt: d.updatedAt, events: len(d.events)}
 	if q.Rerun == nil { // a trace can't find the entries of a re-evaluated query
-		for _, m := range a.events[:min(len(a.events), maxTellings)] {
-			e.told = append(e.told, telling{hashID(m.id), m.Type, m.Reason})
+		for _, m := range d.events[:min(len(d.events), maxEventsPerUpdate)] {
+			e.logged = append(e.logged, loggedEvent{hashID(m.id), m.Type, m.Reason})
 		}
 	}
-	for l.tellings += len(e.told); len(l.kept) == deliveries || l.tellings > maxLoggedTellings; {
-		l.tellings -= len(l.kept[0].told)
-		l.kept, l.cut = slices.Delete(l.kept, 0, 1), true
+	for l.events += len(e.logged); len(l.entries) == maxLogEntries || l.events > maxLoggedEvents; {
+		l.events -= len(l.entries[0].logged)
+		l.entries, l.truncated = slices.Delete(l.entries, 0, 1), true
 	}
-	l.kept = append(l.kept, e)
+	l.entries = append(l.entries, e)
 }
 
-// handed notes that the events of the latest evaluation were handed out.
-func (k *kept) handed(at time.Time) {
-	if k != nil && len(k.log.kept) > 0 {
-		k.log.kept[len(k.log.kept)-1].at = at
+// markDelivered notes that the events of the latest evaluation were handed out.
+func (rs *resultSubscriber) markDelivered(at time.Time) {
+	if rs != nil && len(rs.log.entries) > 0 {
+		rs.log.entries[len(rs.log.entries)-1].at = at
 	}
 }
 
-// of returns the evaluation that took in a change, nil when that is too long
+// find returns the evaluation that took in a change, nil when that is too long
 // ago.
-func (l *evaluationLog) of(seq clock.Seq) *evaluation {
-	i, _ := slices.BinarySearchFunc(l.kept, seq, func(e evaluation, seq clock.Seq) int {
+func (l *evaluationLog) find(seq clock.Seq) *evaluation {
+	i, _ := slices.BinarySearchFunc(l.entries, seq, func(e evaluation, seq clock.Seq) int {
 		return cmp.Compare(e.pos, seq)
 	})
-	if i == len(l.kept) || i == 0 && l.cut {
+	if i == len(l.entries) || i == 0 && l.truncated {
 		return nil
 	}
-	return &l.kept[i]
+	return &l.entries[i]
 }
 
 // outcome returns what was told of the entries with these ids.
-func (e *evaluation) outcome(ids []string) (Outcome, telling) {
-	told := telling{}
-	i := slices.IndexFunc(e.told, func(t telling) bool {
+func (e *evaluation) outcome(ids []string) (Outcome, loggedEvent) {
+	event := loggedEvent{}
+	i := slices.IndexFunc(e.logged, func(t loggedEvent) bool {
 		return slices.ContainsFunc(ids, func(id string) bool { return hashID(id) == t.id })
 	})
 	switch {
 	case i >= 0:
-		told = e.told[i]
-	case e.events == len(e.told) && (ids != nil || e.events == 0):
-		return Unchanged, told
+		event = e.logged[i]
+	case e.events == len(e.logged) && (ids != nil || e.events == 0):
+		return Unchanged, event
 	}
 	if e.at.IsZero() {
-		return Queued, told
+		return Queued, event
 	}
-	return Delivered, told
+	return Delivered, event
 }
 
-// note keeps what Trace tells of: the subscriber has, or is being given, a.
-func (k *kept) note(s *Subscription, a answer) {
+// recordForTrace keeps what Trace tells of: the subscriber has, or is being given, a.
+func (rs *resultSubscriber) recordForTrace(s *Subscription, d resultDelta) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	k.seen, k.made = a.version, a.made
-	if s.state == following && a.pos > k.pos {
-		k.log.add(a, k.result.query)
+	rs.sharedVersion, rs.updatedAt = d.version, d.updatedAt
+	if s.state == liveResult && d.pos > rs.pos {
+		rs.log.add(d, rs.result.query)
 	}
 }
 
-// concerned returns the ids of the entries that a change concerns, the one that
+// affectedEntries returns the ids of the entries that a change concerns, the one that
 // the row makes after it first, and whether it concerns the query. One that is
 // run again may show a row anywhere: then there are no ids.
-func (t *tracer) concerned() (ids []string, concerns bool, err error) {
-	r := t.sub.kept.result
+func (t *tracer) affectedEntries() (ids []string, concerns bool, err error) {
+	r := t.sub.resultSub.result
 	if r.query.Rerun != nil {
 		return nil, true, nil
 	}
@@ -138,7 +138,7 @@ func (t *tracer) concerned() (ids []string, concerns bool, err error) {
 
 // entryOf returns the id of the entry that a row which matches makes, or is
 // counted in.
-func (r *keptResult) entryOf(pk []byte, vals []value.Value) string {
+func (r *materializedResult) entryOf(pk []byte, vals []value.Value) string {
 	if r.query.Groups == nil {
 		return string(pk)
 	}
@@ -149,10 +149,10 @@ func (r *keptResult) entryOf(pk []byte, vals []value.Value) string {
 	return string(id)
 }
 
-// judgeKept says what became of a change of a row for a kept result. next is
+// traceResultChange says what became of a change of a row for a kept result. next is
 // the row's next change, 0 for none.
-func (t *tracer) judgeKept(step *Step, next clock.Seq) error {
-	k := t.sub.kept
+func (t *tracer) traceResultChange(step *Step, next clock.Seq) error {
+	rs := t.sub.resultSub
 	if plan := incrementalPlan(t.query); plan != nil {
 		if err := t.im.load(t.query.Table); err != nil {
 			return err
@@ -166,7 +166,7 @@ func (t *tracer) judgeKept(step *Step, next clock.Seq) error {
 			return nil
 		}
 	}
-	ids, concerns, err := t.concerned()
+	ids, concerns, err := t.affectedEntries()
 	if err != nil || !concerns {
 		step.Outcome = Filtered
 		return err
@@ -176,22 +176,22 @@ func (t *tracer) judgeKept(step *Step, next clock.Seq) error {
 	if step.Outcome = t.reachedLocked(step.Seq); step.Outcome != Evaluated {
 		return nil
 	}
-	e := k.log.of(step.Seq)
+	e := rs.log.find(step.Seq)
 	if e == nil {
 		return nil
 	}
-	step.Evaluated = e.made
-	if k.result.query.Window != nil && next > 0 && next <= e.pos {
+	step.Evaluated = e.updatedAt
+	if rs.result.query.Window != nil && next > 0 && next <= e.pos {
 		step.Outcome = Conflated
 		return nil
 	}
-	var told telling
-	step.Outcome, told = e.outcome(ids)
-	step.Type, step.Reason = told.change, told.reason
+	var event loggedEvent
+	step.Outcome, event = e.outcome(ids)
+	step.Type, step.Reason = event.change, event.reason
 	if step.Outcome == Delivered {
 		step.At = e.at
 	}
-	if k.result.query.Groups != nil && step.Type != "" {
+	if rs.result.query.Groups != nil && step.Type != "" {
 		step.Reason = t.groupReason(ids)
 	}
 	return nil
@@ -200,15 +200,15 @@ func (t *tracer) judgeKept(step *Step, next clock.Seq) error {
 // reachedLocked tells how far the subscriber is, seen from a change: Evaluated
 // when it has been told a result with it.
 func (t *tracer) reachedLocked(seq clock.Seq) Outcome {
-	s, k := t.sub, t.sub.kept
+	s, rs := t.sub, t.sub.resultSub
 	switch {
-	case s.state != following:
+	case s.state != liveResult:
 		return InLoading
 	case seq <= s.base:
 		return InSnapshot
-	case seq > k.result.pos:
+	case seq > rs.result.pos:
 		return Pending
-	case seq > k.pos:
+	case seq > rs.pos:
 		return Lagging
 	}
 	return Evaluated
@@ -228,16 +228,16 @@ func (t *tracer) groupReason(ids []string) MatchReason {
 	return ""
 }
 
-// standing tells where a row stands in what the subscriber has, false when that
+// finalStep tells where a row stands in what the subscriber has, false when that
 // is not known: it has nothing yet, or the query is run again.
-func (t *tracer) standing(last *row.Record) (step Step, known bool, err error) {
-	s, k := t.sub, t.sub.kept
+func (t *tracer) finalStep(last *row.Record) (step Step, known bool, err error) {
+	s, rs := t.sub, t.sub.resultSub
 	var id string
-	if k.result.query.Window != nil {
+	if rs.result.query.Window != nil {
 		id = string(t.pk)
-	} else if last != nil && k.result.query.Groups != nil {
-		t.im.set(last.Seq, nil, present(last))
-		ids, concerns, err := t.concerned()
+	} else if last != nil && rs.result.query.Groups != nil {
+		t.im.set(last.Seq, nil, unlessDeleted(last))
+		ids, concerns, err := t.affectedEntries()
 		if err != nil {
 			return step, false, err
 		}
@@ -247,15 +247,15 @@ func (t *tracer) standing(last *row.Record) (step Step, known bool, err error) {
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.state != following || k.result.query.Rerun != nil {
+	if s.state != liveResult || rs.result.query.Rerun != nil {
 		return step, false, nil
 	}
-	step = Step{Seq: k.pos, Outcome: Hidden, Evaluated: k.made}
-	shown := k.seen.shown(k.result.skip, k.size)
+	step = Step{Seq: rs.pos, Outcome: Hidden, Evaluated: rs.updatedAt}
+	shown := rs.sharedVersion.shown(rs.result.skip, rs.size)
 	at := slices.IndexFunc(shown, func(e *entry) bool { return e.id == id })
 	if at >= 0 {
 		step.Outcome = Shown
-		if k.result.diff.ordered {
+		if rs.result.diff.ordered {
 			step.Position = &at
 		}
 	}

@@ -44,7 +44,7 @@ func predatesViews(cursor *clock.Seq, q *predicate.Query) bool {
 	// Each shard counts its own seqs, so they can't be compared with Since within a millisecond.
 	margin := time.Millisecond
 	if q.Kind() != predicate.Rows {
-		margin = alterTime // as for its tables
+		margin = maxAlterDelay // as for its tables
 	}
 	return cursor != nil && slices.ContainsFunc(q.Views, func(v *ddl.View) bool {
 		return *cursor < clock.SeqAt(v.Since.Time().Add(margin))

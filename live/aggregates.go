@@ -1,0 +1,318 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// aggregates keeps aggregates. A change takes the row before it out of its group
+// and puts the row after it into its own, so it costs two reads of the row. When
+// the last row that held a MIN or MAX leaves, the rows are read once more for
+// all that have lost theirs.
+type aggregates struct {
+	query *predicate.Query
+	byKey map[string]*bucket
+	list  []*bucket // as they were met
+	rows  int       // that match
+	bytes int
+	key   []byte
+
+	// extremes is the size of the values of MIN and MAX. Entries share them with the tallies.
+	extremes int
+}
+
+// bucket is a group of rows, and what is known of them.
+type bucket struct {
+	keys    []value.Value
+	rows    int
+	cells   []accumulator
+	changed bool // entry is not of the present tallies
+	entry   *entry
+}
+
+// groupOverhead is the memory of a group apart from its values.
+const groupOverhead = 200
+
+// maintain implements keeper.
+func (m *aggregates) maintain(
+	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
+) (entries []*entry, more bool, err error) {
+	m.query = rr.query
+	current := false
+	if since > 0 {
+		if current, err = m.update(ctx, rr, since); err != nil {
+			return nil, false, err
+		}
+	}
+	if !current {
+		err = m.build(ctx, rr)
+	} else if slices.ContainsFunc(m.list, (*bucket).hasStaleExtreme) {
+		err = m.findExtremes(ctx, rr)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	return m.entries(rr.hub), false, m.tooLarge(rr.hub)
+}
+
+func (m *aggregates) tooLarge(h *Hub) error {
+	if len(m.list) <= h.opts.ResultRows && m.bytes <= h.opts.ResultBytes {
+		return nil
+	}
+	return fault.New(fault.ResultTooLarge,
+		"the live query's GROUP BY result exceeds the limit of %d groups or %d bytes "+
+			"(live.result_rows, live.result_size); narrow the query with WHERE",
+		h.opts.ResultRows, h.opts.ResultBytes)
+}
+
+// entries returns the groups as rows of the result.
+func (m *aggregates) entries(h *Hub) []*entry {
+	total := len(m.query.Groups.Keys) == 0
+	if !total {
+		m.list = slices.DeleteFunc(m.list, func(b *bucket) bool {
+			if b.rows > 0 {
+				return false
+			}
+			m.removeBucket(b)
+			return true
+		})
+	}
+	out := make([]*entry, len(m.list))
+	for i, b := range m.list {
+		if b.changed {
+			m.updateEntry(b)
+		}
+		out[i] = b.entry
+	}
+	return out
+}
+
+func (m *aggregates) removeBucket(b *bucket) {
+	m.key = appendKeys(m.key[:0], b.keys)
+	delete(m.byKey, string(m.key))
+	m.bytes -= b.size()
+}
+
+func (b *bucket) size() int {
+	return groupOverhead + rowSize(b.keys) + len(b.cells)*160
+}
+
+// hasStaleExtreme reports whether an extreme has left and is to be searched for.
+func (b *bucket) hasStaleExtreme() bool {
+	return slices.ContainsFunc(b.cells, func(a accumulator) bool { return a.stale })
+}
+
+// updateEntry makes the entry of a group that has changed.
+func (m *aggregates) updateEntry(b *bucket) {
+	now := make([]value.Value, len(b.cells))
+	for i, c := range m.query.Groups.Cells {
+		if c.Call == predicate.KeyOf {
+			now[i] = b.keys[c.From]
+		} else {
+			now[i] = b.cells[i].value(c)
+		}
+	}
+	b.changed = false
+	if b.entry != nil && equal(b.entry.row, now) {
+		return
+	}
+	e := &entry{id: string(appendKeys(nil, b.keys)), row: now}
+	e.key = keyValues(m.query.Columns, now)
+	b.entry = e
+}
+
+func appendKeys(dst []byte, keys []value.Value) []byte {
+	for _, v := range keys {
+		dst = value.AppendKey(dst, v)
+	}
+	return dst
+}
+
+// bucketFor returns the group of a row, a new one if need be.
+func (m *aggregates) bucketFor(vals []value.Value) *bucket {
+	keys := m.query.Groups.Keys
+	m.key = m.key[:0]
+	for _, c := range keys {
+		m.key = value.AppendKey(m.key, vals[c])
+	}
+	if b := m.byKey[string(m.key)]; b != nil {
+		return b
+	}
+	b := &bucket{keys: make([]value.Value, len(keys)), changed: true,
+		cells: make([]accumulator, len(m.query.Groups.Cells))}
+	for i, c := range keys {
+		b.keys[i] = detached(vals[c])
+	}
+	m.byKey[string(m.key)] = b
+	m.list = append(m.list, b)
+	m.bytes += b.size()
+	return b
+}
+
+// count puts a row into its group, or takes it out.
+func (m *aggregates) count(vals []value.Value, in bool) {
+	b := m.bucketFor(vals)
+	b.changed = true
+	by := 1
+	if !in {
+		by = -1
+	}
+	b.rows += by
+	m.rows += by
+	for i, c := range m.query.Groups.Cells {
+		a := &b.cells[i]
+		switch {
+		case c.Call == predicate.KeyOf:
+		case c.From < 0:
+			a.n += int64(by)
+		case !vals[c.From].IsNull():
+			m.extremes -= len(a.extreme.Str())
+			a.count(c, vals[c.From], in)
+			m.extremes += len(a.extreme.Str())
+		}
+	}
+}
+
+// add puts a row into its group, and charges for what is new: the group, its entry and extremes.
+func (m *aggregates) add(rr *resultRead, vals []value.Value) error {
+	before := 2*m.bytes + m.extremes
+	m.count(vals, true)
+	return rr.memory.Grow(int64(2*m.bytes + m.extremes - before))
+}
+
+// build reads all rows.
+func (m *aggregates) build(ctx context.Context, rr *resultRead) error {
+	m.byKey, m.list, m.rows, m.bytes = make(map[string]*bucket), nil, 0, 0
+	m.extremes = 0
+	if len(rr.query.Groups.Keys) == 0 {
+		m.bucketFor(nil)
+	}
+	return rr.forEachMatch(ctx, func(vals []value.Value) error {
+		if err := m.add(rr, vals); err != nil {
+			return err
+		}
+		return m.tooLarge(rr.hub)
+	})
+}
+
+// findExtremes reads the rows for the extremes that were lost.
+func (m *aggregates) findExtremes(ctx context.Context, rr *resultRead) error {
+	cells := rr.query.Groups.Cells
+	for _, b := range m.list {
+		for i := range b.cells {
+			if a := &b.cells[i]; a.stale {
+				m.extremes -= len(a.extreme.Str())
+				a.extreme, a.ties = value.NullValue, 0
+			}
+		}
+	}
+	err := rr.forEachMatch(ctx, func(vals []value.Value) error {
+		b, before := m.bucketFor(vals), m.extremes
+		for i := range b.cells {
+			if a := &b.cells[i]; a.stale && !vals[cells[i].From].IsNull() {
+				m.extremes -= len(a.extreme.Str())
+				a.offerExtreme(cells[i], vals[cells[i].From])
+				m.extremes += len(a.extreme.Str())
+			}
+		}
+		return rr.memory.Grow(int64(m.extremes - before))
+	})
+	if err != nil {
+		return err
+	}
+	for _, b := range m.list {
+		for i := range b.cells {
+			b.cells[i].stale = false
+		}
+	}
+	return nil
+}
+
+// update takes the changes after since. It returns false when history does not
+// have them, or has more of them than there are rows.
+func (m *aggregates) update(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) (ok bool, err error) {
+	if ok, err := rr.hasHistory(since); err != nil || !ok {
+		return false, err
+	}
+	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	im := rr.images()
+	most := m.rows + rr.hub.opts.ScanRows
+	for n := 1; changes.Next(); n++ {
+		if n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
+			return false, ctx.Err()
+		}
+		if n > most {
+			return false, nil
+		}
+		if err := m.applyChange(rr, changes, &im); err != nil || im.hasRedactedAuthor(rr.query.Table) {
+			return false, err
+		}
+	}
+	return true, changes.Err()
+}
+
+// matchChange decodes the current change, and reports whether its row matches before and after.
+func (rr *resultRead) matchChange(changes *table.Changes, im *images) (was, is bool, err error) {
+	rr.rowsRead++
+	if err = im.loadChange(changes, rr.query.Table); err == nil {
+		was, err = matches(rr.query, im.old, im.before)
+	}
+	if err == nil {
+		is, err = matches(rr.query, im.new, im.after)
+	}
+	return was, is, err
+}
+
+func (m *aggregates) applyChange(rr *resultRead, changes *table.Changes, im *images) error {
+	was, is, err := rr.matchChange(changes, im)
+	if err != nil {
+		return err
+	}
+	if was {
+		m.count(im.before, false)
+	}
+	if is {
+		return m.add(rr, im.after)
+	}
+	return nil
+}
+
+// forEachMatch gives visit the rows that match.
+func (rr *resultRead) forEachMatch(
+	ctx context.Context, visit func(vals []value.Value) error,
+) error {
+	// No path is ordered, so only one is read.
+	return rr.readBest(ctx, rr.query.Path, 0, func(path *predicate.Path, budget int) (bool, error) {
+		return rr.scanMatches(ctx, path, 0, budget,
+			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) { return true, visit(vals) })
+	})
+}
+
+// match decodes a row, as decodeRow does, and reports whether it is there and matches.
+func (rr *resultRead) match(rec row.Record, dst []value.Value) ([]value.Value, bool, error) {
+	rr.rowsRead++
+	if rec.Deleted || rec.Seq < rr.expiredBelow {
+		return dst, false, nil
+	}
+	if err := rr.work.chargeRows(&rec, nil); err != nil {
+		return dst, false, err
+	}
+	dst, err := decodeRow(dst, rr.hub.opts.Source, rr.query.Table, rr.user, rec)
+	if err != nil {
+		return dst, false, err
+	}
+	match, err := rr.query.Match(queryRow(rr.query.Table, dst))
+	return dst, match, err
+}

@@ -1,0 +1,375 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/cost"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// resultSubscriber is what a subscription to a kept result has beside others. Such a one is
+// resuming, loading, waiting or following, never live or lagging.
+type resultSubscriber struct {
+	result *materializedResult // set before the subscription is seen by others
+	// ownRerun is nil unless Spec.RunOwnQuery is set.
+	ownRerun *predicate.Rerun
+
+	runOverlaid overlaidRun // see Spec
+
+	// Of the goroutine that polls.
+	version  *version // what the subscriber has, or is being given
+	rowsSent int      // rows of told that it was given, while it is loading
+	batchNum int      // of the next batch
+	// nameBytes is the size of the column names in the last events, whose encodings repeat them and
+	// stay with the result. Its account covers only their values.
+	nameBytes int
+
+	// Guarded by shard.mu.
+	pos           clock.Seq // told is the result at it
+	sharedVersion *version  // told, for Trace
+	updatedAt     time.Time // when the result was brought to seen
+	log           evaluationLog
+	outdated      bool // there is something newer
+	size          int  // rows of a window that it is shown
+	olderWanted   int  // rows that it asked for beyond
+
+	roleChanged bool // since the last page of the snapshot
+}
+
+// fillOutput does one piece of work when there is nothing left to hand out.
+func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) error {
+	s.shard.mu.Lock()
+	now := s.state
+	due := now == resuming || now == loading
+	switch {
+	case now == ended:
+		rs.version = nil
+		s.emitEndLocked()
+	case now == liveResult && len(s.out) == 0:
+		due = rs.outdated || rs.olderWanted > 0
+		rs.outdated = false // what comes from here on is in a later view
+	}
+	s.shard.mu.Unlock()
+	if !due || len(s.out) > 0 || !s.hub.beginRead() {
+		return nil
+	}
+	defer s.hub.reads.Done()
+	err := s.withLargeRows(ctx, func() error { return rs.work(ctx, s, now) })
+	if err != nil && ctx.Err() != nil {
+		rs.setState(s, now, 0, true)
+	}
+	return s.handleReadResult(ctx, err)
+}
+
+func (rs *resultSubscriber) work(ctx context.Context, s *Subscription, now state) error {
+	switch now {
+	case resuming:
+		return rs.resume(ctx, s)
+	case loading:
+		return rs.load(ctx, s)
+	}
+	return rs.emitChanges(ctx, s)
+}
+
+// emitChanges tells the difference to the present version, and the rows behind a
+// window that were asked for.
+func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) error {
+	s.shard.mu.Lock()
+	size, older := rs.size, rs.olderWanted
+	s.shard.mu.Unlock()
+	d, err := rs.result.deltaFor(ctx, s, rs.version, size, extendedSize(size, older))
+	if err != nil {
+		return err
+	}
+	if len(d.events) > 0 {
+		rs.nameBytes = 0
+	}
+	for _, e := range d.events {
+		s.out, rs.nameBytes = append(s.out, Changed{e}), rs.nameBytes+e.nameBytes()
+	}
+	rs.version = d.version
+	rs.recordForTrace(s, d)
+	if older > 0 {
+		rs.emitOlderRows(s, d, size, older)
+	}
+	rs.setState(s, liveResult, d.pos, false)
+	return nil
+}
+
+func extendedSize(size, by int) int {
+	if size == unlimited {
+		return unlimited
+	}
+	return size + by
+}
+
+// emitOlderRows tells the rows that stand behind a window, which are followed from now
+// on.
+func (rs *resultSubscriber) emitOlderRows(s *Subscription, d resultDelta, size, older int) {
+	rows := d.version.shown(rs.result.skip, size+older)
+	beyond := len(d.version.shown(rs.result.skip, unlimited)) > len(rows) || d.version.more
+	b := Batch{Num: rs.batchNum, Status: Ready, HasMore: beyond, LastSeq: d.pos}
+	for _, e := range rows[min(size, len(rows)):] {
+		b.Rows = append(b.Rows, e.row)
+	}
+	rs.batchNum++
+	s.out = append(s.out, b)
+	s.shard.mu.Lock()
+	defer s.shard.mu.Unlock()
+	rs.size, rs.olderWanted = size+older, rs.olderWanted-older
+}
+
+// load hands out a page of the version that was found first.
+func (rs *resultSubscriber) load(ctx context.Context, s *Subscription) error {
+	s.shard.mu.Lock()
+	size, pos, roleChanged := rs.size, rs.pos, rs.roleChanged
+	rs.roleChanged = false
+	s.shard.mu.Unlock()
+	if roleChanged && rs.version != nil {
+		s.out, rs.version = append(s.out, Resync{Reason: StateNotKept}), nil
+	}
+	if rs.version == nil {
+		d, err := rs.result.deltaFor(ctx, s, nil, size, size)
+		if err != nil {
+			return err
+		}
+		rs.version, rs.rowsSent, rs.batchNum, pos = d.version, 0, 0, d.pos
+		rs.recordForTrace(s, d)
+	}
+	rest := rs.version.shown(rs.result.skip, size)[rs.rowsSent:]
+	b := Batch{Num: rs.batchNum, Status: LoadingBatch, Rows: make([][]value.Value, 0, len(rest))}
+	for bytes := 0; len(b.Rows) < min(len(rest), s.opts.BatchSize) &&
+		bytes < s.hub.opts.BatchBytes; {
+		row := rest[len(b.Rows)].row
+		b.Rows, bytes = append(b.Rows, row), bytes+rowSize(row)
+	}
+	next := waiting
+	switch b.HasMore = len(b.Rows) < len(rest); {
+	case !b.HasMore:
+		b.Status, b.LastSeq, next = Ready, pos, liveResult
+	case b.Num == 0:
+		b.Status = Loading
+	}
+	rs.rowsSent, rs.batchNum = rs.rowsSent+len(b.Rows), rs.batchNum+1
+	s.out = append(s.out, b)
+	rs.setState(s, next, pos, false)
+	return nil
+}
+
+// setState moves on to another state, unless the subscription has ended. again
+// says that its work was not done.
+func (rs *resultSubscriber) setState(s *Subscription, next state, pos clock.Seq, again bool) {
+	s.shard.mu.Lock()
+	defer s.shard.mu.Unlock()
+	if s.state == ended {
+		return
+	}
+	rs.pos = max(rs.pos, pos)
+	if next == liveResult && s.state != liveResult {
+		s.base = rs.pos
+	}
+	s.state = next
+	r := rs.result
+	if next == liveResult && (again || !r.paused && r.touched > rs.pos) {
+		rs.outdated = true
+	}
+}
+
+// resume continues after a cursor. If the result has changed since and the version at the cursor
+// can't be rebuilt, the subscriber starts again with a snapshot.
+func (rs *resultSubscriber) resume(ctx context.Context, s *Subscription) error {
+	d, err := rs.result.deltaFor(ctx, s, nil, rs.size, rs.size)
+	if err != nil {
+		return err
+	}
+	from := *s.opts.From
+	why := CursorUnknown
+	ok, err := s.allowsCursor(from)
+	if ok { // otherwise an error of the filter could quote a past row
+		why, err = rs.result.resyncReason(ctx, s, from, d.pos)
+	}
+	if err != nil {
+		return err
+	}
+	// A result that pauses after a whole run may be older than the cursor.
+	missed := why == StateNotKept && 0 < from && from < d.pos && rs.canRebuild()
+	if missed {
+		if d.version, err = rs.versionAt(ctx, s, from); err != nil {
+			return err
+		} else if d.version != nil {
+			d.pos, why = from, ""
+		}
+	}
+	if why != "" {
+		s.out = append(s.out, Resync{Reason: why})
+		rs.version, s.opts.From = nil, nil
+		rs.setState(s, loading, 0, false)
+		return nil
+	}
+	pos := max(from, d.pos)
+	rs.version, rs.batchNum = d.version, 1
+	rs.recordForTrace(s, d)
+	if !s.silentResume {
+		s.out = append(s.out, Batch{Status: Ready, LastSeq: pos})
+	}
+	rs.setState(s, liveResult, pos, missed)
+	return nil
+}
+
+// maxAlterDelay is how long a change of a schema may take, so that nobody follows
+// the former one any more.
+const maxAlterDelay = time.Minute
+
+// resyncReason returns why the result at a cursor may differ from that at pos, ""
+// when it does not.
+func (r *materializedResult) resyncReason(
+	ctx context.Context, s *Subscription, cursor, pos clock.Seq,
+) (why ResyncReason, err error) {
+	if readsMembers(r.query) {
+		return StateNotKept, nil
+	}
+	slot, err := s.hub.reading.Acquire(ctx, s.claim())
+	if err != nil {
+		return "", err
+	}
+	defer slot.Release()
+	err = s.compute(ctx, func(ctx context.Context, _ *cost.Usage) error {
+		rr, err := r.openFor(ctx, s)
+		if err != nil {
+			return err
+		}
+		defer rr.close()
+		for _, t := range r.query.Follows() {
+			var rows table.Table
+			if rows, why, err = rr.historySince(t, cursor); why == "" && err == nil {
+				why, err = rr.resyncReason(ctx, t, rows, min(cursor, pos), max(cursor, pos))
+			}
+			if why != "" || err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return why, err
+}
+
+// resyncReason looks for a change of a table after lo, up to hi, that concerns the
+// query.
+func (rr *resultRead) resyncReason(
+	ctx context.Context, t *ddl.Table, rows table.Table, lo, hi clock.Seq,
+) (why ResyncReason, err error) {
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || lo < floor {
+		return HistoryTrimmed, err
+	}
+	if t.TTL > 0 { // what has expired since is not told by changes
+		return StateNotKept, nil
+	}
+	changes := rows.Changes(ctx, rr.view, rr.user, lo)
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	im := rr.images()
+	for n := 1; changes.Next() && changes.Entry().Seq <= hi; n++ {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
+			return "", ctx.Err()
+		}
+		concerns, err := rr.concerns(changes, t, &im)
+		if err != nil || concerns || n >= rr.hub.opts.ScanRows {
+			return StateNotKept, err
+		}
+	}
+	return "", changes.Err()
+}
+
+// concerns reports whether the current change of t's history may have changed the result.
+func (rr *resultRead) concerns(changes *table.Changes, t *ddl.Table, im *images) (bool, error) {
+	// Any change makes a query pick up the changes to the SHARED tables that it reads.
+	if r := rr.query.Rerun; r != nil && (r.Incremental == nil || len(r.Reads) > 0) {
+		return true, nil
+	}
+	if err := im.loadChange(changes, t); err != nil {
+		return false, err
+	}
+	if im.mayBeRedacted() {
+		return true, nil
+	}
+	if plan := incrementalPlan(rr.query); plan != nil {
+		_, affects := relevance(plan, t, im)
+		return affects, nil
+	}
+	was, err := matches(rr.query, im.old, im.before)
+	if was || err != nil {
+		return was, err
+	}
+	return matches(rr.query, im.new, im.after)
+}
+
+// progress is Subscription.Progress.
+func (rs *resultSubscriber) progress(s *Subscription) (Progress, bool) {
+	s.shard.mu.Lock()
+	defer s.shard.mu.Unlock()
+	seq := max(rs.pos, s.shard.queuedSeq)
+	if !rs.idleLocked(s) || seq <= s.known.Cursor {
+		return Progress{Seq: seq}, false
+	}
+	s.known.Cursor = seq
+	return Progress{Seq: seq}, true
+}
+
+// idleLocked reports whether there is nothing to be told.
+func (rs *resultSubscriber) idleLocked(s *Subscription) bool {
+	return s.state == liveResult && len(s.out) == 0 && !rs.outdated && rs.olderWanted == 0 &&
+		rs.result.touched <= rs.pos
+}
+
+// windowOffset returns the OFFSET of a query with ORDER BY and LIMIT, and false for other queries.
+func windowOffset(q *predicate.Query) (offset int, windowed bool) {
+	if q.Window != nil {
+		return q.Window.Offset, true
+	}
+	if plan := incrementalPlan(q); plan != nil && plan.Windowed {
+		return plan.Offset, true
+	}
+	return 0, false
+}
+
+// LoadOlder extends the window of a query with ORDER BY and LIMIT by the next count
+// rows, and calls Notify. The rows arrive as a [Batch], and their changes are delivered
+// from then on. It returns LIVE_UNSUPPORTED_QUERY if the query has no window, and
+// INVALID_PARAMETER if count is less than 1 or the window would exceed
+// Options.WindowRows.
+func (s *Subscription) LoadOlder(count int) error {
+	if s.via != nil {
+		return s.via.LoadOlder(count)
+	}
+	rs := s.resultSub
+	offset, windowed := 0, false
+	if rs != nil {
+		offset, windowed = windowOffset(rs.result.query)
+	}
+	if !windowed {
+		return fault.New(fault.LiveUnsupportedQuery,
+			"load_older needs a live query with ORDER BY and LIMIT")
+	}
+	s.shard.mu.Lock()
+	most := s.hub.opts.WindowRows
+	room := most - min(addSaturating(offset, rs.size), most) - rs.olderWanted
+	ok := count >= 1 && count <= room
+	if ok {
+		rs.olderWanted += count
+	}
+	s.shard.mu.Unlock()
+	if !ok {
+		return fault.New(fault.InvalidParameter, "count %d is out of range: it must be at least 1, "+
+			"and the window has room for %d more rows before it reaches the limit of %d",
+			count, max(room, 0), most)
+	}
+	s.notify()
+	return nil
+}
