@@ -9,16 +9,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// accumulator is what is known of the values of one aggregate in a group.
+// accumulator is the running state of one aggregate function in one bucket.
 type accumulator struct {
-	n       int64     // values, or rows
-	sum     exact.Sum // of whole numbers, or of decimals without their point
+	n       int64     // number of non-NULL values, or of rows for COUNT(*)
+	sum     exact.Sum // decimals are summed as unscaled integers
 	extreme value.Value
-	ties    int64 // values that are equal to most
-	stale   bool  // most left, and has to be searched for
+	ties    int64 // number of values equal to extreme, the current MIN or MAX
+	stale   bool  // extreme was removed, and must be recomputed by a scan
 }
 
-// count adds a value, or takes it out.
+// count adds a value if in is true, and otherwise subtracts it.
 func (a *accumulator) count(c predicate.Cell, v value.Value, in bool) {
 	if in {
 		a.n++
@@ -31,7 +31,7 @@ func (a *accumulator) count(c predicate.Cell, v value.Value, in bool) {
 	case predicate.Least, predicate.Greatest:
 		switch {
 		case in:
-			if a.offerExtreme(c, v) { // beyond the one that left, so beyond all others
+			if a.offerExtreme(c, v) { // v is at least as good as the removed extreme
 				a.stale = false
 			}
 		case value.Compare(v, a.extreme) == 0:
@@ -69,7 +69,8 @@ func (a *accumulator) add(c predicate.Cell, v value.Value, in bool) {
 	}
 }
 
-// offerExtreme looks whether v is the least or greatest, or equal to it.
+// offerExtreme makes v the MIN or MAX if it beats the current one, and counts it
+// if it ties. It reports whether either happened.
 func (a *accumulator) offerExtreme(c predicate.Cell, v value.Value) bool {
 	order := -1
 	if !a.extreme.IsNull() {
@@ -87,7 +88,6 @@ func (a *accumulator) offerExtreme(c predicate.Cell, v value.Value) bool {
 	return order <= 0
 }
 
-// value returns the aggregate.
 func (a *accumulator) value(c predicate.Cell) value.Value {
 	switch {
 	case c.Call == predicate.Count:
@@ -104,20 +104,20 @@ func (a *accumulator) value(c predicate.Cell) value.Value {
 	return a.extreme
 }
 
-// unscaled returns a decimal as a whole number of its last digits.
+// unscaled returns the decimal s times 10^scale: 150 for "1.5" and scale 2.
 func unscaled(s string, scale int) *big.Int {
 	whole, frac, _ := strings.Cut(s, ".")
 	if len(frac) > scale {
 		frac = frac[:scale]
 	}
 	n, _ := new(big.Int).SetString(whole+frac+strings.Repeat("0", scale-len(frac)), 10)
-	if n == nil { // no statement stores what is no decimal
+	if n == nil { // unreachable, because stored decimals are always valid
 		return new(big.Int)
 	}
 	return n
 }
 
-// scaled moves the point of a decimal to the left.
+// scaled divides the decimal s by 10^by: "1.50" for "150" and 2.
 func scaled(s string, by int) string {
 	if by == 0 {
 		return s

@@ -14,35 +14,35 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// aggregates keeps aggregates. A change takes the row before it out of its group
-// and puts the row after it into its own, so it costs two reads of the row. When
-// the last row that held a MIN or MAX leaves, the rows are read once more for
-// all that have lost theirs.
+// aggregates maintains the result of an aggregate query, with or without GROUP
+// BY. A change subtracts the old row from its group and adds the new row to its
+// group. If that removes the last row with a group's MIN or MAX, one scan of the
+// matching rows finds the new values for all such groups.
 type aggregates struct {
 	query *predicate.Query
 	byKey map[string]*bucket
-	list  []*bucket // as they were met
-	rows  int       // that match
+	list  []*bucket // in order of creation
+	rows  int       // number of matching rows
 	bytes int
 	key   []byte
 
-	// extremes is the size of the values of MIN and MAX. Entries share them with the tallies.
+	// extremes is the total size of the MIN and MAX values, in bytes. Entries share
+	// that memory with the accumulators.
 	extremes int
 }
 
-// bucket is a group of rows, and what is known of them.
+// bucket holds the aggregates of one GROUP BY group.
 type bucket struct {
 	keys    []value.Value
 	rows    int
 	cells   []accumulator
-	changed bool // entry is not of the present tallies
+	changed bool // entry is outdated, and must be rebuilt from cells
 	entry   *entry
 }
 
-// groupOverhead is the memory of a group apart from its values.
+// groupOverhead is the memory of a bucket apart from its values, in bytes.
 const groupOverhead = 200
 
-// maintain implements keeper.
 func (m *aggregates) maintain(
 	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
 ) (entries []*entry, more bool, err error) {
@@ -74,7 +74,8 @@ func (m *aggregates) tooLarge(h *Hub) error {
 		h.opts.ResultRows, h.opts.ResultBytes)
 }
 
-// entries returns the groups as rows of the result.
+// entries returns the result's rows, one per bucket. With GROUP BY, it first
+// removes the empty buckets.
 func (m *aggregates) entries(h *Hub) []*entry {
 	total := len(m.query.Groups.Keys) == 0
 	if !total {
@@ -106,12 +107,10 @@ func (b *bucket) size() int {
 	return groupOverhead + rowSize(b.keys) + len(b.cells)*160
 }
 
-// hasStaleExtreme reports whether an extreme has left and is to be searched for.
 func (b *bucket) hasStaleExtreme() bool {
 	return slices.ContainsFunc(b.cells, func(a accumulator) bool { return a.stale })
 }
 
-// updateEntry makes the entry of a group that has changed.
 func (m *aggregates) updateEntry(b *bucket) {
 	now := make([]value.Value, len(b.cells))
 	for i, c := range m.query.Groups.Cells {
@@ -137,7 +136,6 @@ func appendKeys(dst []byte, keys []value.Value) []byte {
 	return dst
 }
 
-// bucketFor returns the group of a row, a new one if need be.
 func (m *aggregates) bucketFor(vals []value.Value) *bucket {
 	keys := m.query.Groups.Keys
 	m.key = m.key[:0]
@@ -158,7 +156,7 @@ func (m *aggregates) bucketFor(vals []value.Value) *bucket {
 	return b
 }
 
-// count puts a row into its group, or takes it out.
+// count adds a row to its bucket if in is true, and otherwise subtracts it.
 func (m *aggregates) count(vals []value.Value, in bool) {
 	b := m.bucketFor(vals)
 	b.changed = true
@@ -182,14 +180,13 @@ func (m *aggregates) count(vals []value.Value, in bool) {
 	}
 }
 
-// add puts a row into its group, and charges for what is new: the group, its entry and extremes.
+// add adds a row to its bucket, and charges for any new bucket, entry and MIN or MAX value.
 func (m *aggregates) add(rr *resultRead, vals []value.Value) error {
 	before := 2*m.bytes + m.extremes
 	m.count(vals, true)
 	return rr.memory.Grow(int64(2*m.bytes + m.extremes - before))
 }
 
-// build reads all rows.
 func (m *aggregates) build(ctx context.Context, rr *resultRead) error {
 	m.byKey, m.list, m.rows, m.bytes = make(map[string]*bucket), nil, 0, 0
 	m.extremes = 0
@@ -204,7 +201,6 @@ func (m *aggregates) build(ctx context.Context, rr *resultRead) error {
 	})
 }
 
-// findExtremes reads the rows for the extremes that were lost.
 func (m *aggregates) findExtremes(ctx context.Context, rr *resultRead) error {
 	cells := rr.query.Groups.Cells
 	for _, b := range m.list {
@@ -237,8 +233,8 @@ func (m *aggregates) findExtremes(ctx context.Context, rr *resultRead) error {
 	return nil
 }
 
-// update takes the changes after since. It returns false when history does not
-// have them, or has more of them than there are rows.
+// update applies the changes after since. It returns false if history has been
+// trimmed or redacted, or a scan would be cheaper; the caller must then call build.
 func (m *aggregates) update(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) (ok bool, err error) {
@@ -289,18 +285,18 @@ func (m *aggregates) applyChange(rr *resultRead, changes *table.Changes, im *ima
 	return nil
 }
 
-// forEachMatch gives visit the rows that match.
 func (rr *resultRead) forEachMatch(
 	ctx context.Context, visit func(vals []value.Value) error,
 ) error {
-	// No path is ordered, so only one is read.
+	// No path is ordered, so readBest reads only one, and visit sees each row once.
 	return rr.readBest(ctx, rr.query.Path, 0, func(path *predicate.Path, budget int) (bool, error) {
 		return rr.scanMatches(ctx, path, 0, budget,
 			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) { return true, visit(vals) })
 	})
 }
 
-// match decodes a row, as decodeRow does, and reports whether it is there and matches.
+// match decodes rec into dst with decodeRow, and reports whether it matches the
+// query. Deleted and expired rows never match.
 func (rr *resultRead) match(rec row.Record, dst []value.Value) ([]value.Value, bool, error) {
 	rr.rowsRead++
 	if rec.Deleted || rec.Seq < rr.expiredBelow {

@@ -12,16 +12,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Text that is appended to a row, as the answer of a language model is, is told
-// as what was appended. It is judged on the old and the new row as any update:
-// one whose last change was an append, and of which the query shows nothing
-// else changed, is told so. Thus several appends may be told as one, where
-// changes are conflated.
+// When text is appended to a column, as for the streamed answer of a language model,
+// subscribers receive only the new text. An update is delivered as an Append if the
+// row's last change was an append and no other projected column changed. Since only the
+// old and new rows are compared, conflation can merge several appends into one event.
 
-// setAppend makes e an update that tells of appended text, and reports whether
-// it is one: the text is shown as it is, nothing but _seq has changed beside it,
-// and the row can be told by the key that is shown. old and now are the
-// projected rows.
+// setAppend turns e into an Append if possible, and reports whether it did. The
+// query must project the text unmodified and the whole primary key, and nothing
+// else but _seq may have changed. old and now are the projected rows.
 func (e *Event) setAppend(q *predicate.Query, im *images, old, now []value.Value) bool {
 	text := appendedText(q.Table, *im.new, im.after)
 	i := appendedColumn(q.Columns, old, now, text, im.seq)
@@ -33,8 +31,8 @@ func (e *Event) setAppend(q *predicate.Query, im *images, old, now []value.Value
 	return true
 }
 
-// appendedText returns the text that the last change of a row appended to, NULL when
-// that was another change. vals is the row as queries over t read it.
+// appendedText returns the whole value of the column that r's last change
+// appended to, or NULL if that change was not an append. vals is r, decoded.
 func appendedText(t *ddl.Table, r row.Record, vals []value.Value) value.Value {
 	if r.Run == 0 {
 		return value.NullValue
@@ -47,8 +45,8 @@ func appendedText(t *ddl.Table, r row.Record, vals []value.Value) value.Value {
 	return value.NullValue
 }
 
-// appendedColumn returns which column of a projected row shows text, is longer now by
-// something at its end, and is all that has changed, _seq aside; -1 for none.
+// appendedColumn returns the index of the projected column that has grown to text by an
+// append. It returns -1 if there is none, or if any other column but _seq has changed.
 func appendedColumn(
 	columns []result.Column, old, now []value.Value, text value.Value, seq clock.Seq,
 ) int {
@@ -69,14 +67,13 @@ func appendedColumn(
 	return shown
 }
 
-// newAppend says what was put behind old. It is a copy: the texts of a row are
-// parts of one string.
+// newAppend returns the Append that extends old to now. It copies the new text,
+// which would otherwise keep the whole row in memory.
 func newAppend(c *result.Column, old, now value.Value) *Append {
 	n := len(old.Str())
 	return &Append{Column: c.Name, Offset: n, Text: strings.Clone(now.Str()[n:])}
 }
 
-// showsKey reports whether a projected row holds the whole primary key.
 func showsKey(q *predicate.Query, full, projected []value.Value) bool {
 	for _, k := range q.Table.PrimaryKey {
 		shown := false
@@ -90,8 +87,8 @@ func showsKey(q *predicate.Query, full, projected []value.Value) bool {
 	return true
 }
 
-// setKey makes the row of e its primary key, under its own names and under
-// those by which it is shown, and _seq.
+// setKey reduces the row of e to the primary key and _seq. Key columns appear
+// under their own names and under any aliases that the query gives them.
 func (e *Event) setKey(q *predicate.Query, full, projected []value.Value) {
 	t := q.Table
 	columns := make([]result.Column, 0, len(t.PrimaryKey)+1)
@@ -109,5 +106,4 @@ func (e *Event) setKey(q *predicate.Query, full, projected []value.Value) {
 	e.Columns, e.Rows = append(columns, seqColumn), [][]value.Value{append(vals, full[len(t.Columns)])}
 }
 
-// seqColumn is the column _seq of an Append's row.
 var seqColumn = result.Column{Name: system.ColSeq, Kind: value.Int64, NotNull: true}

@@ -30,22 +30,20 @@ func (b *Budget) Used() int64 {
 // Over reports whether the limit is exceeded.
 func (b *Budget) Over() bool { return b != nil && b.used.Load() > b.limit }
 
-// backlog is what some live subscription of a group has yet to take: a list of
-// events that grows at its tail. A subscription keeps its place in it, so an
-// event costs the same however many wait for it, and is let go when the last
-// of them has passed it. It is guarded by shard.mu.
+// backlog is the queue of events that the live subscriptions of a query group share. It is
+// a linked list in which each subscription has its own position. An event is therefore
+// stored once, and is freed when the last subscription has passed it. shard.mu guards it.
 type backlog struct {
-	head   *backlogNode // the first link at which somebody stands, the tail for none
-	tail   *backlogNode // where the next event will stand; never nil
-	budget *Budget      // counts the events from head on
+	head   *backlogNode // the position of the slowest subscription, or tail
+	tail   *backlogNode // the empty node that gets the next event; never nil
+	budget *Budget      // charged for the events from head to tail
 }
 
-// backlogNode is a place in a backlog.
 type backlogNode struct {
 	event   *Event // nil at the tail
 	next    *backlogNode
-	n       int64 // events before it, ever
-	bytes   int64 // of the events before it, ever
+	n       int64 // total number of events pushed before this one
+	bytes   int64 // total size of the events pushed before this one
 	readers int   // subscriptions whose next event this is
 }
 
@@ -54,7 +52,6 @@ func newBacklog(held *Budget) backlog {
 	return backlog{head: l, tail: l, budget: held}
 }
 
-// push appends events.
 func (b *backlog) push(events []*Event) {
 	for _, e := range events {
 		next := &backlogNode{n: b.tail.n + 1, bytes: b.tail.bytes + int64(e.size)}
@@ -64,13 +61,13 @@ func (b *backlog) push(events []*Event) {
 	}
 }
 
-// enter stands a subscription at the tail.
 func (b *backlog) enter() *backlogNode {
 	b.tail.readers++
 	return b.tail
 }
 
-// move takes a subscription from one place to a later one, to nil to leave.
+// move advances a subscription to a later position, or removes it if to is nil.
+// It frees the events that all subscriptions have passed.
 func (b *backlog) move(from, to *backlogNode) {
 	from.readers--
 	if to != nil {
@@ -82,7 +79,6 @@ func (b *backlog) move(from, to *backlogNode) {
 	}
 }
 
-// queued returns the events from a place on, and their bytes.
 func (b *backlog) queued(at *backlogNode) (events, bytes int) {
 	return int(b.tail.n - at.n), int(b.tail.bytes - at.bytes)
 }

@@ -10,22 +10,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// conflationRound brings a conflated subscription from the result at one seq to the
-// result at another: of each row that changed in between, the last change
-// until the goal tells the difference between the two. Both states are read
-// from the versions that history keeps, so a round needs no memory of the rows
-// it has passed, however long it is.
+// conflationRound takes a subscriber with the policy Conflate from the result at
+// one seq to the result at a later one. Each row that changed in between gets one
+// event, at its last change. Both states of the row are read from history, so a
+// round needs no memory for the rows that it has passed.
 type conflationRound struct {
-	base clock.Seq // what the subscriber has
-	goal clock.Seq // what it will have
-	pos  clock.Seq // changes up to it were looked at
+	base clock.Seq // the subscriber has the result at this seq
+	goal clock.Seq // the round ends with the result at this seq
+	pos  clock.Seq // the changes up to this seq have been processed
 }
 
-// conflate goes on with the subscription's round, or begins one, until it has
-// composed most events or read enough. At the end of a round that has reached
-// all that was published, the subscription becomes live.
+// conflate continues the subscription's round or starts one, until it has built
+// most events or reached a limit on reading. If the round ends and nothing newer
+// was published, the subscription becomes live.
 //
-// When it fails, or ctx ends, nothing has changed and it is done again.
+// If it fails or ctx ends, the position is unchanged and the call can be repeated.
 func (r *storeRead) conflate(ctx context.Context, most int) error {
 	s := r.sub
 	s.shard.mu.Lock()
@@ -77,18 +76,18 @@ func (r *storeRead) conflate(ctx context.Context, most int) error {
 	return nil
 }
 
-// conflation is one reading's part of a round.
+// conflation is the part of a conflationRound that one Poll does.
 type conflation struct {
 	*storeRead
 	conflationRound
 	events     []*Event
-	held       *Event // the last one, which ends the round if no other follows
-	superseded uint64 // changes with a later one of the same row
+	held       *Event // the latest event, marked Commit if it is the round's last
+	superseded uint64 // changes skipped because the same row changed again
 	expired    []expiredRow
 }
 
-// addExpired tells of the rows of a stream that had expired and were removed since the base.
-// Others may have come in their places, so this is done first.
+// addExpired builds the Delete events for the expired STREAM rows that were removed since
+// c.base. It runs first in a round, because their keys may have been inserted again.
 func (c *conflation) addExpired() error {
 	im := c.images()
 	for i := range c.expired {
@@ -104,13 +103,13 @@ func (c *conflation) addExpired() error {
 	return nil
 }
 
-// hadAtBase reports whether the subscriber had a row at the base that has gone since.
+// hadAtBase reports whether x was removed or replaced during the round, and the
+// subscriber had it at c.base.
 func (c *conflation) hadAtBase(x *expiredRow) bool {
 	return x.seq <= c.goal && x.old.Seq <= c.base && c.sub.visible.has(x)
 }
 
-// addChanges looks at the changes from pos to the goal, and reports whether those
-// were all.
+// addChanges processes the changes after c.pos, and reports whether it has reached c.goal.
 func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err error) {
 	opts := &c.sub.hub.opts
 	im := c.images()
@@ -145,7 +144,7 @@ func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err 
 	return true, changes.Err()
 }
 
-// addChange tells of a row if it was changed for the last time at seq.
+// addChange builds the event for a change, unless the row changes again in this round.
 func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entry) error {
 	seq, pk := entry.Seq, bytes.Clone(entry.PK)
 	now, found, err := c.rows.Get(ctx, c.view, c.user, pk)
@@ -174,7 +173,7 @@ func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entr
 			old, expired = &x.old, true
 		}
 	}
-	// What had expired when another took its place is kept as deleted.
+	// History also marks replaced expired rows as deleted, so rely on the change's operation instead.
 	after.Deleted = entry.Op == row.Delete
 	if !after.Deleted && (v == nil || !v.lacks(seq)) {
 		new = &after
@@ -182,7 +181,6 @@ func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entr
 	return c.addEvent(im, seq, pk, old, new, expired)
 }
 
-// addEvent tells of the difference between two states of a row.
 func (c *conflation) addEvent(
 	im *images, seq clock.Seq, pk []byte, old, new *row.Record, expired bool,
 ) error {

@@ -9,10 +9,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// continueAfter begins s after old, whose table has got another schema or was
-// truncated, and reports whether old's subscriber had been told anything. It
-// had a cursor and its rows are still a base: they go on with what follows the
-// cursor. Otherwise they begin again.
+// continueAfter sets up s as the successor of old, which ended because its table
+// was altered or truncated. s resumes from old's cursor if the delivered rows are
+// still valid, and otherwise sends a Resync. It returns false, and does nothing,
+// if old's subscriber never received an Ack.
 func (s *Subscription) continueAfter(old *Subscription, q *predicate.Query) bool {
 	old.shard.mu.Lock()
 	known, before := old.known, old.group.query
@@ -27,21 +27,21 @@ func (s *Subscription) continueAfter(old *Subscription, q *predicate.Query) bool
 	case cursor != 0 && rowsStayValid(before, q):
 		if old.visible != nil {
 			s.visible = old.visible
-			s.visible.held = nil // its commit is told again
+			s.visible.held = nil // the incomplete commit will be delivered again
 		}
 		s.opts.From, s.silentResume, s.state = &cursor, true, resuming
 	case cursor == 0 && old.opts.From != nil && sameViews(before, q):
-		// It had not resumed yet, and does now.
+		// old ended before it had resumed, so s resumes from the same cursor.
 	default:
 		s.startWithResync(RowsChanged)
 	}
 	return true
 }
 
-// rowsStayValid reports whether rows that were told for a query are what the same
-// query over a later definition of its table would have told: no column has
-// taken the place of another. One that is gone is none that the query names,
-// since it still compiles, and so is one that came since.
+// rowsStayValid reports whether the rows delivered for the query before are also correct
+// for now, the same query compiled for a later definition of its table. That requires that
+// no column was replaced, or changed its type or collation. Added and dropped columns
+// don't matter, because the query compiles with both definitions and so can't name them.
 func rowsStayValid(before, now *predicate.Query) bool {
 	if now.Kind() != predicate.Rows || before.Table.ID != now.Table.ID || !sameViews(before, now) ||
 		!slices.Equal(before.Columns, now.Columns) {
@@ -76,7 +76,7 @@ type Known struct {
 	Groups string `json:"groups,omitempty"`
 }
 
-// afterResync returns what is known by who is told to forget its rows.
+// afterResync returns the subscriber's state after a Resync: it has the columns, but no cursor.
 func (k Known) afterResync() Known { return Known{Version: k.Version, Part: true} }
 
 // Note updates k with a message that was delivered to the subscriber.
@@ -114,14 +114,16 @@ func (s *Subscription) Known() Known {
 	return k
 }
 
-// continueFromKnown begins s behind what its subscriber knows, and reports whether it knows
-// anything. Only what can't be gone on from is told, by a Schema or a Resync.
+// continueFromKnown sets up s to continue from k, the record of what the
+// subscriber has received. It sends a Schema if the columns may have changed, and
+// a Resync if no cursor describes the subscriber's rows. It returns false, and
+// does nothing, if the subscriber never received an Ack.
 func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 	if k.Version == 0 {
 		return false
 	}
 	s.known = *k
-	// k has no versions of views.
+	// Known doesn't record the versions of SQL views, so assume they changed.
 	changed := k.Version != q.Table.DefinitionVersion() || q.Views != nil
 	if changed {
 		s.out = []Message{schemaOf(q)}
@@ -129,9 +131,9 @@ func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 	switch {
 	case changed && (k.Cursor != 0 || k.Part):
 		s.startWithResync(RowsChanged)
-	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // which rows are shown is not known
-		k.Last > k.Cursor && s.resultSub != nil,                             // a part of a difference
-		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // what went is gone
+	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // the omitted rows are unknown
+		k.Last > k.Cursor && s.resultSub != nil,                             // it has a partial diff
+		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // it can't be replayed
 		s.startWithResync(StateNotKept)
 	case k.Cursor != 0:
 		s.opts.From, s.silentResume, s.state = &k.Cursor, true, resuming
@@ -143,9 +145,9 @@ func schemaOf(q *predicate.Query) Schema {
 	return Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.DefinitionVersion()}
 }
 
-// startWithResync has s begin with a snapshot, whatever its subscriber knows.
+// startWithResync makes a new subscription begin with a Resync and a snapshot, instead of resuming.
 func (s *Subscription) startWithResync(why ResyncReason) {
-	s.known = s.known.afterResync() // also when s ends before it is polled
+	s.known = s.known.afterResync() // at once, in case s ends before it is polled
 	s.opts.From, s.state = nil, loading
 	s.out = append(s.out, Resync{Reason: why})
 }

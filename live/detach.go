@@ -7,18 +7,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// The texts of a decoded row are parts of one string. A short column that is kept would keep the
-// whole row in memory, while only its own length is counted. So it is copied.
+// The strings of a decoded row share one allocation. Retaining a short column would keep the
+// whole row in memory while only its own length is charged, so such a column is copied.
 
 const (
 	// maxSlack is how many uncounted bytes of its record a projected row may keep in memory.
 	maxSlack = 256
-	// maxColdSlack stands for the size of a record of the cold tier, whose texts may share the
-	// memory of other rows.
+	// maxColdSlack is the assumed minimum size of a cold record, whose strings may
+	// share memory with other rows.
 	maxColdSlack = 1 << 20
 )
 
-// detachFrom copies the texts of vals, which were decoded from rec, if rec is larger than they are.
+// detachFrom replaces the strings in vals, which were decoded from rec, with
+// copies if rec is much larger than they are.
 func detachFrom(rec *row.Record, vals []value.Value) {
 	size := len(rec.Payload)
 	if rec.Values != nil {
@@ -35,7 +36,6 @@ func detachAll(vals []value.Value) {
 	}
 }
 
-// detached returns v in memory of its own.
 func detached(v value.Value) value.Value {
 	if v.Kind().Form() == value.FormString {
 		return value.NewString(v.Kind(), strings.Clone(v.Str()))

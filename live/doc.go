@@ -81,7 +81,7 @@
 //   - a change may affect any row of the result;
 //   - there are too many changes or keys, or history has been trimmed;
 //   - the reserve of a window is used up, or OFFSET exceeds Options.WindowRows;
-//   - a followed table has a TTL; or
+//   - one of the query's tables has a TTL; or
 //   - a SHARED table that the query reads has changed since the last update.
 //
 // # Implementation

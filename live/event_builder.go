@@ -15,16 +15,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// systemColumns is the number of values behind a table's own columns in the
-// rows that a predicate.Query reads: _seq, _updated, _deleted.
+// systemColumns is the number of values that follow a table's own columns in the
+// rows that a predicate.Query reads: _seq, _updated and _deleted.
 const systemColumns = 3
 
-// errSchemaChanged ends a reading because a row was written with a newer schema than
-// that of the query.
+// errSchemaChanged stops a read because a row was written with a newer schema
+// than the query was compiled for.
 var errSchemaChanged = errors.New("live: the schema of the table has changed")
 
-// decodeRow decodes r, a row of owner, into dst's memory: whose it is, and then the row that
-// queries over t read; see asRead.
+// decodeRow decodes r, reusing dst's memory. The result has the owner's id, the
+// table's columns and the system columns. Use queryRow to pass it to a query.
 func decodeRow(
 	dst []value.Value, source Source, t *ddl.Table, owner ident.UserID, r row.Record,
 ) ([]value.Value, error) {
@@ -52,7 +52,8 @@ func decodeRow(
 		value.NewBool(r.Deleted)), nil
 }
 
-// queryRow returns what queries over t read of a row that decodeRow has decoded.
+// queryRow returns the part of a row from decodeRow that queries over t read. The
+// leading owner id is included only if t is a table over all groups.
 func queryRow(t *ddl.Table, decoded []value.Value) []value.Value {
 	if t.Bare == nil && len(decoded) > 0 {
 		return decoded[1:]
@@ -60,19 +61,18 @@ func queryRow(t *ddl.Table, decoded []value.Value) []value.Value {
 	return decoded
 }
 
-// images are a change's rows before and after it, decoded when first asked
-// for and once per schema version. Its memory is used again for the next
-// change. It is used by one goroutine.
+// images holds a row before and after a change. They are decoded on demand, once per schema
+// version, and the buffers are reused for the next change. It is not safe for concurrent use.
 type images struct {
 	source   Source
-	work     *workspace // nil on the commit path
+	work     *workspace // charged for decoding; nil on the commit path
 	owner    ident.UserID
 	seq      clock.Seq
 	old, new *row.Record
 	pk       []byte
-	expired  bool             // old had
-	table    *ddl.Table       // that they were decoded for
-	decoded  [2][]value.Value // before and after, by decodeRow
+	expired  bool             // old is an expired row of a STREAM table
+	table    *ddl.Table       // the definition used for decoding; nil until load
+	decoded  [2][]value.Value // old and new, as decodeRow returns them
 	before   []value.Value
 	after    []value.Value
 
@@ -106,7 +106,6 @@ func (im *images) load(t *ddl.Table) (err error) {
 	return nil
 }
 
-// loadChange decodes the current change of t's history.
 func (im *images) loadChange(changes *table.Changes, t *ddl.Table) error {
 	before, after, err := changes.Images()
 	if err != nil {
@@ -116,16 +115,17 @@ func (im *images) loadChange(changes *table.Changes, t *ddl.Table) error {
 	return im.load(t)
 }
 
-// eventBuilder turns the changes of whole commits into the events of one query. It
-// holds the last event of a commit back until the commit's end, since what
-// follows in the commit may not concern the query.
+// eventBuilder turns the changes of whole commits into the events of one query.
+// It holds back the latest event until the next one or the end of the commit,
+// because only then is it known whether to mark it Commit.
 type eventBuilder struct {
 	query        *predicate.Query
-	needsRowKeys bool // somebody who left rows out is told
+	needsRowKeys bool // set Event.id to the primary key, for a visibleSet
 	held         *Event
 }
 
-// add judges a change and appends the events that are complete.
+// add evaluates the change in im, and appends to out the events that are no
+// longer held back. last is true for the last change of a commit.
 func (c *eventBuilder) add(out []*Event, im *images, last bool) ([]*Event, error) {
 	e, err := eventOf(c.query, im)
 	if err != nil {
@@ -147,7 +147,6 @@ func (c *eventBuilder) add(out []*Event, im *images, last bool) ([]*Event, error
 	return out, nil
 }
 
-// hold holds e back, and appends the event that was held before.
 func (c *eventBuilder) hold(out []*Event, im *images, e *Event) []*Event {
 	if c.needsRowKeys && e.id == "" {
 		e.setID(im.pk)
@@ -159,7 +158,7 @@ func (c *eventBuilder) hold(out []*Event, im *images, e *Event) []*Event {
 	return out
 }
 
-// flush ends a commit.
+// flush ends a commit: it marks the held event Commit, and appends it to out.
 func (c *eventBuilder) flush(out []*Event) []*Event {
 	if c.held == nil {
 		return out
@@ -170,8 +169,8 @@ func (c *eventBuilder) flush(out []*Event) []*Event {
 	return out
 }
 
-// eventOf returns the event that a change is for q, nil when it is none: the row
-// matches neither before nor after, or nothing that q shows has changed.
+// eventOf returns the event that the change in im causes for q. It returns nil if
+// the row matches neither before nor after, or if no projected column changed.
 func eventOf(q *predicate.Query, im *images) (*Event, error) {
 	if err := im.load(q.Table); err != nil {
 		return nil, err
@@ -199,8 +198,8 @@ func eventOf(q *predicate.Query, im *images) (*Event, error) {
 	return im.shared.eventFor(projectedChange{q, was, is, old, now}, im), nil
 }
 
-// newEvent builds the event of a change, or returns nil if nothing visible has changed. It retains
-// p.now.
+// newEvent builds the event for a change, or returns nil if no projected column
+// changed. It retains p.now.
 func newEvent(p projectedChange, im *images) *Event {
 	q, was, is, old, now := p.query, p.was, p.is, p.old, p.now
 	e := &Event{Seq: im.seq, rowSeq: im.seq, Columns: q.Columns}
@@ -236,7 +235,8 @@ func newEvent(p projectedChange, im *images) *Event {
 	return e
 }
 
-// detach makes e keep no more of the change's records than it shows.
+// detach copies e's strings where they would otherwise keep a much larger record
+// in memory; see detach.go.
 func (e *Event) detach(im *images) {
 	for _, r := range e.Rows {
 		detachFrom(im.new, r)
@@ -246,8 +246,8 @@ func (e *Event) detach(im *images) {
 	}
 }
 
-// oldMayHaveExpired reports whether the old row of a stream has expired, or is so close to it that who
-// has begun meanwhile may lack it.
+// oldMayHaveExpired reports whether the old row of a STREAM table has expired or
+// will within a second. A recent subscriber's snapshot may then lack the row.
 func (im *images) oldMayHaveExpired(ttl time.Duration) bool {
 	return im.old.Seq < clock.ExpiredBelow(im.seq.Time().Add(time.Second), ttl)
 }
@@ -259,7 +259,7 @@ func matches(q *predicate.Query, r *row.Record, vals []value.Value) (bool, error
 	return q.Match(vals)
 }
 
-// project returns the projection of vals, which were decoded from rec, as a row that may be kept.
+// project returns the projection of vals, which were decoded from rec. The caller may retain it.
 func project(q *predicate.Query, rec *row.Record, vals []value.Value) ([]value.Value, error) {
 	projected, err := q.Project(make([]value.Value, 0, len(q.Columns)), vals)
 	detachFrom(rec, projected)
@@ -275,9 +275,10 @@ func equal(a, b []value.Value) bool {
 	return len(a) == len(b)
 }
 
-// setOld fills Old with the primary key, under its own names, and the
-// projected columns whose value in old differs from now, all when now is nil or the key
-// can't be named.
+// setOld sets e.Old to the primary key and the previous values of the projected
+// columns that changed. It includes all projected columns if now is nil, or if
+// the query uses a key column's name for another value. full is the whole old
+// row; old and now are the projected rows.
 func (e *Event) setOld(q *predicate.Query, full, old, now []value.Value) {
 	t := q.Table
 	columns := make([]result.Column, 0, len(t.PrimaryKey)+len(old))
@@ -298,8 +299,8 @@ func (e *Event) setOld(q *predicate.Query, full, old, now []value.Value) {
 	e.OldColumns, e.Old = columns, [][]value.Value{vals}
 }
 
-// keyColumn returns the column under which events show a column of the primary key. ok is false if
-// the query has given that name to something else.
+// keyColumn describes the primary key column at a position of the table, as
+// events show it. ok is false if the query uses its name for another value.
 func keyColumn(q *predicate.Query, position int) (_ result.Column, ok bool) {
 	c := &q.Table.Columns[position]
 	return result.Column{Name: c.Shown(), Kind: c.Type.Kind, Key: true, NotNull: true},
@@ -341,10 +342,10 @@ func (e *Event) nameBytes() (n int) {
 	return n
 }
 
-// setID sets the key of the event's row, after measure.
+// setID sets e.id to a primary key and adds it to e.size. Call it after measure,
+// which resets the size.
 func (e *Event) setID(pk []byte) { e.id, e.size = string(pk), e.size+len(pk) }
 
-// memorySize returns the size of e, which may be nil.
 func (e *Event) memorySize() int {
 	if e == nil {
 		return 0

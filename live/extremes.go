@@ -12,15 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// extremes keeps a result that consists of MIN and MAX over all matching rows, each of which an
-// index provides. Unlike groups, it never reads the other rows: a change either improves an
-// extreme, or removes it, and then one seek finds the next.
+// extremes maintains a result that consists only of MIN and MAX over all matching
+// rows, where an index provides each of them. Unlike aggregates, it never scans
+// the rows: if a change removes an extreme, one index seek finds the next.
 type extremes struct {
-	values []value.Value // by cell
+	values []value.Value // the current MIN or MAX for each result column
 	stale  []bool
 }
 
-// maintain implements keeper.
+// maintain implements maintainer. The result always has one entry.
 func (m *extremes) maintain(
 	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
 ) (entries []*entry, more bool, err error) {
@@ -49,7 +49,6 @@ func (m *extremes) maintain(
 	return []*entry{e}, false, rr.memory.Grow(e.size())
 }
 
-// seek finds the extreme of a cell.
 func (m *extremes) seek(ctx context.Context, rr *resultRead, i int) error {
 	read := func(path *predicate.Path, budget int) (bool, error) {
 		m.values[i], m.stale[i] = value.NullValue, false
@@ -62,7 +61,8 @@ func (m *extremes) seek(ctx context.Context, rr *resultRead, i int) error {
 	return rr.readBest(ctx, rr.query.Groups.Extremes[i], 1, read)
 }
 
-// offer makes a row's value the extreme of a cell, unless that is beyond it.
+// offer makes a row's value the MIN or MAX of result column i, if it is at least
+// as good as the current one.
 func (m *extremes) offer(rr *resultRead, i int, vals []value.Value) {
 	cell := rr.query.Groups.Cells[i]
 	a := accumulator{extreme: m.values[i]}
@@ -71,7 +71,8 @@ func (m *extremes) offer(rr *resultRead, i int, vals []value.Value) {
 	}
 }
 
-// update applies the changes after since. It returns false if history lacks some, or has many.
+// update applies the changes after since. It returns false if history has been
+// trimmed or redacted, or has more than ScanRows changes.
 func (m *extremes) update(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) (ok bool, err error) {

@@ -26,15 +26,16 @@ import (
 // itself, with its own subscriber's rights and limits. One result with the widest bounds would save
 // memory, but one member could then push everybody's query over the limits on size and time.
 type family struct {
-	results    atomic.Int32  // changed under shard.mu
+	results    atomic.Int32  // number of results in the family; changed under shard.mu
 	updateLock chan struct{} // held while an update is computed
 	latest     atomic.Pointer[sharedUpdate]
 }
 
-// maxSharedBytes bounds the keys and rows of a sharedUpdate, and separately its events.
+// maxSharedBytes limits the keys and rows of a sharedUpdate, and separately its events.
 const maxSharedBytes = 256 << 10
 
-// sharedUpdate has the effects of the changes in (from, to]. Only diff changes after publication.
+// sharedUpdate has the effects of the changes in (from, to], for all results of a
+// family. Once it is published, only diff may be modified.
 type sharedUpdate struct {
 	from, to clock.Seq
 	dirty    *dirtyKeys // nil if the work could not be shared
@@ -50,7 +51,6 @@ func familyKey(g *queryGroup) groupKey {
 	return key
 }
 
-// joinFamilyLocked returns the family of a new group's result, or nil if it has none.
 func (sh *shard) joinFamilyLocked(g *queryGroup) *family {
 	key := familyKey(g)
 	if key.text == "" {
@@ -67,14 +67,15 @@ func (sh *shard) joinFamilyLocked(g *queryGroup) *family {
 
 func (sh *shard) leaveFamilyLocked(g *queryGroup) {
 	if f := g.result.family; f != nil {
-		f.latest.Store(nil) // this result may have paid for it
+		f.latest.Store(nil) // the departing result may have been paying for its memory
 		if f.results.Add(-1) == 0 {
 			delete(sh.families, familyKey(g))
 		}
 	}
 }
 
-// familyUpdate returns an update that brings the result from since to at least g.needed, or nil.
+// familyUpdate returns a shared update that brings the result from since to at
+// least rr.needed. It returns nil if the result must compute its own.
 func (m *incremental) familyUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -92,7 +93,8 @@ func (m *incremental) familyUpdate(
 	return u
 }
 
-// publishUpdate computes an update, unless another result has just done so.
+// publishUpdate computes an update and stores it in the family, unless another
+// result has just stored a usable one. It returns nil if ctx ends while it waits.
 func (m *incremental) publishUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -100,7 +102,7 @@ func (m *incremental) publishUpdate(
 	select {
 	case f.updateLock <- struct{}{}:
 	default:
-		fair.Pause(ctx) // the holder may need this task's processor
+		fair.Pause(ctx) // yield the processor, which the lock's holder may need
 		defer func() { _ = fair.Yield(ctx) }()
 		select {
 		case f.updateLock <- struct{}{}:
@@ -122,7 +124,8 @@ func (m *incremental) publishUpdate(
 	return u
 }
 
-// canUse reports whether there is no need to compute another update than u.
+// canUse reports whether u makes it unnecessary to compute an update from since:
+// u covers the needed seqs, and either has the needed rows or records a failure.
 func (rr *resultRead) canUse(u *sharedUpdate, since clock.Seq) bool {
 	if u == nil || u.from > since || u.to < rr.needed {
 		return false
@@ -138,7 +141,8 @@ func (rr *resultRead) canUse(u *sharedUpdate, since clock.Seq) bool {
 	return true
 }
 
-// locate compares each of dirty.parts with the query's bounds.
+// locate returns, for each of dirty.parts, whether its key is inside the query's
+// bounds. The result is cached.
 func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
 	if rr.located == dirty {
 		return rr.locations
@@ -152,8 +156,9 @@ func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
 	return rr.locations
 }
 
-// computeUpdate returns nil if the update is too large or fails. The caller then updates its result
-// alone, which reports any error.
+// computeUpdate computes the shared update for the changes after since. It
+// returns nil if that is too large or fails. The caller then updates only its own
+// result, which reports any error.
 func (m *incremental) computeUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -176,7 +181,8 @@ func (m *incremental) computeUpdate(
 			row.values, row.keys = slices.Clone(row.values), slices.Clone(row.keys)
 			u.rows[i] = append(u.rows[i], row)
 			u.bytes += rowSize(row.values) + rowSize(row.keys) + len(row.sort)
-			// A run stops just beyond the capacity, and another window may be larger.
+			// A run stops just beyond this result's capacity, so its rows may be
+			// incomplete for a larger window.
 			if u.bytes > maxSharedBytes || len(u.rows[i]) > m.capacity {
 				return errTooManyRows
 			}
@@ -189,7 +195,6 @@ func (m *incremental) computeUpdate(
 	return u
 }
 
-// visitRows calls visit for the rows of the part with index i.
 func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
 	for _, row := range u.rows[i] {
 		if err := visit(row); err != nil {
@@ -199,9 +204,10 @@ func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
 	return nil
 }
 
-// sharedDiff has the events that one result made of an update, for others with the same moves.
+// sharedDiff has the events that one result built from a sharedUpdate. Other
+// results of the family reuse them if their moves are the same.
 type sharedDiff struct {
-	before clock.Seq // of the earlier version
+	before clock.Seq // seq of the version that the moves start from
 	moves  []move
 	events []*Event
 }
@@ -216,8 +222,8 @@ func (r *materializedResult) updateAt() *sharedUpdate {
 	return nil
 }
 
-// sharedEvents returns the events for moves if another result of the family has made them, or nil.
-// They are the very same events, and so are encoded once, unless their positions differ.
+// sharedEvents returns the events for moves if another result of the family has built them,
+// or nil. An event is copied only if its position differs, so most are encoded only once.
 func (r *materializedResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 	u := r.updateAt()
 	if u == nil {
@@ -242,7 +248,6 @@ func (r *materializedResult) sharedEvents(moves []move, before clock.Seq) []*Eve
 	return events
 }
 
-// shareEvents offers events to the other results of the family.
 func (r *materializedResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
 	bytes := 0
 	for _, e := range events {

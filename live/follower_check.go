@@ -6,9 +6,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// endAtMalformed passes on what a Follower returned from Poll, up to the first message with a row
-// that does not match its columns. Such a message ends the subscription, so that those who encode
-// rows can rely on their width, even for rows from another node.
+// endAtMalformed returns the messages that a Follower's Poll returned, up to the
+// first with a row that does not match its columns. Such a message ends the
+// subscription, so that encoders can rely on the number of values in a row, even
+// if it came from another node.
 func endAtMalformed(f Follower, msgs []Message, more bool) ([]Message, bool) {
 	for i, m := range msgs {
 		if !wellFormed(f, m) {

@@ -18,12 +18,12 @@ import (
 // them with [Subscription.Poll].
 type Hub struct {
 	opts  Options
-	total *Budget        // of the events that wait for anybody
-	reads sync.WaitGroup // Polls that hold a view
+	total *Budget        // counts the queued events of all subscribers
+	reads sync.WaitGroup // store reads in progress; Close waits for them
 
-	computing *fair.Slots // bounds the results that are being computed
-	reading   *fair.Slots // bounds the snapshots and replays that are being read
-	largeRows *fair.Slots // see large_rows.go
+	computing *fair.Slots // limits concurrent computations of materialized results
+	reading   *fair.Slots // limits concurrent reads of snapshots and history
+	largeRows *fair.Slots // limits concurrent reads of large rows; see large_rows.go
 	scheduler *fair.Scheduler
 
 	mu struct {
@@ -31,21 +31,22 @@ type Hub struct {
 		closed bool
 		lastID uint64
 		subs   map[ident.LiveID]*Subscription
-		parts  int                        // of subs, which count against no limit
-		owners map[ident.UserID]int       // subscriptions of each
-		asked  map[ident.UserID]time.Time // when those of an owner were; see askClients
+		parts  int                        // number of subs with Spec.Part, which limits exclude
+		owners map[ident.UserID]int       // number of subscriptions per owner
+		asked  map[ident.UserID]time.Time // when askClients last ran for each owner
 		shards map[ident.ShardID]*shard
 		// queries has the charges for compiled queries; see memory_subscription.go.
 		queries map[queryKey]*queryCharge
 	}
 }
 
-// computingPerProcessor bounds the results that are computed at once. They take turns on the
-// processors, so that a slow one does not hold up the others.
+// computingPerProcessor limits the materialized results that are computed at once, per
+// processor. The computations are time-sliced, so that a slow one does not delay the others.
 const computingPerProcessor = 16
 
-// readingPerProcessor is the same for snapshots and replays. They have slots of their own, so that
-// they don't wait for results that take seconds.
+// readingPerProcessor limits the concurrent reads of snapshots and history, per
+// processor. They have separate slots, so that they don't wait for materialized
+// results, which can take seconds to compute.
 const readingPerProcessor = 64
 
 // New returns a Hub that reads from opts.Source.
@@ -86,7 +87,8 @@ func (h *Hub) Total() *Budget { return h.total }
 // runs its statements on the same one; programs don't need it.
 func (h *Hub) Scheduler() *fair.Scheduler { return h.scheduler }
 
-// beginRead counts a reader that Close waits for, unless the hub is closed.
+// beginRead registers a store read that Close waits for. It returns false if the
+// hub is closed. Otherwise the caller must call h.reads.Done.
 func (h *Hub) beginRead() bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -165,10 +167,11 @@ func (h *Hub) register(s *Subscription, id ident.ShardID) error {
 	return nil
 }
 
-// askEvery is how often the clients of an owner are asked for a sign of life at most.
+// askEvery is the minimum time between two checks that an owner's clients are still connected.
 const askEvery = time.Second
 
-// askClients calls Spec.Ask of an owner's subscriptions.
+// askClients calls Spec.Ask for each of an owner's subscriptions, so that those
+// of disconnected clients are closed and stop counting toward the limits.
 func (h *Hub) askClients(owner ident.UserID) {
 	now := h.opts.Now()
 	h.mu.Lock()
@@ -187,7 +190,7 @@ func (h *Hub) askClients(owner ident.UserID) {
 	}
 }
 
-// unregister takes an ended subscription out of listings and limits.
+// unregister removes an ended subscription from the hub, releases its memory and calls Spec.OnEnd.
 func (h *Hub) unregister(s *Subscription) {
 	s.closeAccounts()
 	if s.onEnd != nil {
@@ -278,13 +281,15 @@ func (h *Hub) EndShard(id ident.ShardID) int {
 	if sh := h.shard(id); sh != nil {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		sh.expired, sh.starts, sh.firstViewSeq = expiredList{}, startList{}, 0 // others go where nobody tells
+		// Publish won't report the rows that expire while the shard is elsewhere, so
+		// the records of STREAM tables would have gaps.
+		sh.expired, sh.starts, sh.firstViewSeq = expiredList{}, startList{}, 0
 	}
 	return n
 }
 
-// EndOwners ends the subscriptions to rows of a shard with [Moved] if it no longer has their owner.
-// Call it before the next Publish after a split.
+// EndOwners ends, with [Moved], the subscriptions on a shard for whose rows' owner has returns
+// false. It returns how many it ended. Call it after a split, before the next Publish.
 func (h *Hub) EndOwners(id ident.ShardID, has func(ident.UserID) bool) int {
 	return h.end(func(s *Subscription) bool { return s.shard.id == id && !has(s.user) }, Moved)
 }

@@ -17,7 +17,7 @@ import (
 // incremental maintains the result of a re-evaluated query by recomputing only the rows that
 // changes affect; see predicate.Incremental.
 //
-// An update reads the history of each followed table since the previous view, and collects the
+// An update reads the history of each of its tables since the previous view, and collects the
 // keys of the relevant changes: the dirty keys. It runs the query once for each of them on the
 // current view, removes the rows that have a dirty key, and merges the recomputed rows in. Rows are
 // recomputed and never adjusted, so neither the order of the changes nor seeing one twice matters.
@@ -49,19 +49,18 @@ type incremental struct {
 	capacity    int // maximum number of stored rows
 
 	rows      []*entry   // shared with versions, so never modified
-	digests   rowDigests // of rows; empty from a whole run until the next update
+	digests   rowDigests // summarizes rows; empty after a whole run, until the next update
 	truncated bool
 	boundary  string
 
 	shared   sharedTables
 	ranWhole bool // the last update ran the whole query
 
-	publishedBytes int // of the sharedUpdate that the last update computed, if any
+	publishedBytes int // size of the sharedUpdate that the last update published, if any
 
-	total total // if the rows are partial aggregates
+	total total // used only if rows are the partial aggregates of a predicate.Total
 }
 
-// incrementalPlan returns how q is updated incrementally, or nil if it is not.
 func incrementalPlan(q *predicate.Query) *predicate.Incremental {
 	if q.Rerun == nil {
 		return nil
@@ -83,7 +82,6 @@ func newIncremental(q *predicate.Query, opts *Options) *incremental {
 	return m
 }
 
-// maintain implements keeper.
 func (m *incremental) maintain(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 	entries []*entry, more bool, err error,
 ) {
@@ -119,12 +117,15 @@ func (m *incremental) maintainRows(ctx context.Context, rr *resultRead, since cl
 		rr.applied = shared.to
 	}
 	if len(m.rows) <= most {
-		return m.rows, m.truncated, nil // as after an error in the row just beyond the window
+		// Despite invariant 3, truncated can be set here, after an error in the row
+		// just beyond the window.
+		return m.rows, m.truncated, nil
 	}
 	return slices.Clone(m.rows[:most]), true, nil // a copy, so that it does not pin the reserve
 }
 
-// runWhole replaces all rows. Subscribers see the first most of them.
+// runWhole runs the whole query and replaces all stored rows. Subscribers see the
+// first most of them, so an error in a later row only shortens the reserve.
 func (m *incremental) runWhole(ctx context.Context, rr *resultRead, most int) error {
 	c := newRowCollector(rr, m.query, m.rows)
 	m.digests = rowDigests{}
@@ -163,8 +164,8 @@ func (m *incremental) mayBeBeyondWindow(err error) bool {
 		fault.Is(err, fault.ValueOutOfRange) || fault.Is(err, fault.TypeMismatch))
 }
 
-// update applies the changes after since, which are those of shared unless that is nil. It returns
-// false if that takes a whole run.
+// update applies the changes after since. It takes their dirty keys from shared,
+// unless that is nil. It returns false if the whole query must be run instead.
 func (m *incremental) update(
 	ctx context.Context, rr *resultRead, since clock.Seq, shared *sharedUpdate,
 ) (ok bool, err error) {
@@ -195,7 +196,7 @@ func (m *incremental) update(
 	return true, nil
 }
 
-// replaceRows removes the stale rows, which lie in k.rows[from:to], and adds the fresh ones.
+// replaceRows removes the stale rows, which lie in m.rows[from:to], and adds the fresh ones.
 func (m *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	slices.SortStableFunc(fresh, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
 	rows := m.rows
@@ -216,7 +217,8 @@ func (m *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	m.digests.replace(len(m.rows), len(m.digests.rows), nil, m.plan.Routes)
 }
 
-// errTooManyRows stops the runs for dirty keys when they return more than a result may hold.
+// errTooManyRows stops the recomputation of dirty keys when it returns more rows
+// than a result may hold.
 var errTooManyRows = errors.New("live: too many rows were recomputed")
 
 // recompute collects the rows of the dirty keys. It returns false if they exceed the limits on size
@@ -225,7 +227,8 @@ func (m *incremental) recompute(
 	ctx context.Context, rr *resultRead, dirty *dirtyKeys, shared *sharedUpdate, c *rowCollector,
 ) (bool, error) {
 	limited, locations := ctx, rr.locate(dirty)
-	if shared == nil || slices.Contains(locations, liveshare.Unknown) { // otherwise nothing runs
+	// Set a timeout only if a query will run, that is, unless shared has all the rows.
+	if shared == nil || slices.Contains(locations, liveshare.Unknown) {
 		var cancel context.CancelFunc
 		limited, cancel = rr.hub.withRerunTimeout(ctx)
 		defer cancel()
@@ -286,7 +289,6 @@ func (m *incremental) run(
 	return nil
 }
 
-// truncate drops the rows that exceed the capacity, and moves the boundary accordingly.
 func (m *incremental) truncate(rows []*entry) []*entry {
 	if len(rows) <= m.capacity {
 		return rows
@@ -316,5 +318,5 @@ func mergeRows(rows, stale, fresh []*entry) []*entry {
 	return append(merged, fresh...)
 }
 
-// addSaturating returns a+b, or all if that overflows. Neither may be negative.
+// addSaturating returns a+b, or unlimited if that overflows. Neither may be negative.
 func addSaturating(a, b int) int { return a + min(b, unlimited-a) }

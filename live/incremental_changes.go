@@ -23,13 +23,13 @@ const (
 // dirtyKeys is the set of keys whose result rows must be recomputed.
 type dirtyKeys struct {
 	parts   []predicate.Part  // one for each key
-	encoded []map[string]bool // the same keys, by route
-	filter  hashFilter        // of the encoded keys
+	encoded []map[string]bool // for each route, the set of the same keys, encoded
+	filter  hashFilter        // a fast pre-check on the hashes of the encoded keys
 	bytes   int
 	buffer  []byte
 }
 
-// add adds the key that a row of a source has, if any.
+// add marks as dirty the key that source s derives from a row, if there is one.
 func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	key, ok := s.Key(row)
 	if !ok {
@@ -49,8 +49,9 @@ func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	d.parts = append(d.parts, predicate.Part{Route: s.Route, Key: append([]value.Value{}, key...)})
 }
 
-// firstRoute returns the first route for which a result row has a dirty key, or the number of
-// routes if there is none. keys are the row's keys.
+// firstRoute returns the first route for which a result row's key is dirty, or
+// the number of routes if there is none. keys has the row's key for each route;
+// see [predicate.Incremental].
 func (d *dirtyKeys) firstRoute(keys []value.Value) int {
 	for route, dirty := range d.encoded {
 		if dirty[keys[route].Str()] {
@@ -60,7 +61,6 @@ func (d *dirtyKeys) firstRoute(keys []value.Value) int {
 	return len(d.encoded)
 }
 
-// covers reports whether an entry has a dirty key.
 func (d *dirtyKeys) covers(e *entry) bool { return d.firstRoute(e.routeKeys) < len(d.encoded) }
 
 // findDirtyKeys returns the keys that the changes after since affect. It returns false if the
@@ -88,7 +88,8 @@ func (m *incremental) findDirtyKeys(ctx context.Context, rr *resultRead, since c
 
 func hasTTL(t *ddl.Table) bool { return t.TTL > 0 }
 
-// scanHistory is findDirtyKeys for one table.
+// scanHistory adds to dirty the keys that the changes to t after since affect. It
+// returns false if the whole query must be run instead.
 func (m *incremental) scanHistory(
 	ctx context.Context, rr *resultRead, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
 ) (ok bool, err error) {
@@ -123,7 +124,8 @@ func (m *incremental) scanHistory(
 	return true, nil
 }
 
-// addKeys adds the keys that a change to t affects. It returns false if it may affect any row.
+// addKeys adds to dirty the keys that the change in im, to table t, affects. It
+// returns false if the change may affect any row of the result.
 func (m *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
 	for i := range m.plan.Sources {
 		s := &m.plan.Sources[i]
@@ -187,7 +189,8 @@ type sharedTables struct {
 	previous, current []clock.Seq
 }
 
-// advance must be called before the view for an update is opened.
+// advance saves the previous seqs of the tables' shards, and reads the current ones.
+// Call it before opening the view for an update, so that the view includes them.
 func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
 	s.previous, s.current = s.current, s.previous[:0]
 	for _, t := range tables {
@@ -197,7 +200,8 @@ func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
 	}
 }
 
-// changed reports whether a table may differ between the previous view and that of g.
+// changed reports whether one of the SHARED tables may have changed between the
+// previous update's view and that of rr.
 func (s *sharedTables) changed(ctx context.Context, rr *resultRead) (bool, error) {
 	source := rr.hub.opts.Source
 	for i, t := range rr.query.Rerun.Reads {

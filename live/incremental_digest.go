@@ -13,7 +13,7 @@ type rowDigests struct {
 }
 
 type rowDigest struct {
-	identity uint32 // a hash
+	identity uint32 // hash of entry.identity
 	// The row's size for Options.ResultBytes, and the memory of its entry.
 	resultBytes, entryBytes uint32
 }
@@ -22,7 +22,6 @@ var digestSeed = maphash.MakeSeed()
 
 func digestHash(s string) uint32 { return uint32(maphash.String(digestSeed, s)) }
 
-// replace puts the digests of entries in place of those of the rows in [from, to).
 func (d *rowDigests) replace(from, to int, entries []*entry, routes int) {
 	rows, keys := make([]rowDigest, len(entries)), make([]uint32, 0, len(entries)*routes)
 	for i, e := range entries {
@@ -37,7 +36,7 @@ func (d *rowDigests) replace(from, to int, entries []*entry, routes int) {
 	d.keys = slices.Replace(d.keys, from*routes, to*routes, keys...)
 }
 
-// hashFilter is a Bloom filter for a few hashes. With many, it lets most others pass too.
+// hashFilter is a small Bloom filter. It is selective only while it holds few hashes.
 type hashFilter [32]uint64
 
 func filterBits(hash uint32) uint64 { return 1<<(hash>>8%64) | 1<<(hash>>16%64) }
@@ -48,8 +47,8 @@ func (f *hashFilter) mayHave(hash uint32) bool {
 	return filterBits(hash)&^f[hash%uint32(len(f))] == 0
 }
 
-// staleRows returns the rows that have a dirty key, and the range of k.rows that they span. If
-// there are none, from is the number of rows and to is 0.
+// staleRows returns the rows that have a dirty key, and the range of m.rows that
+// they span. If there are none, from is the number of rows and to is 0.
 func (m *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int) {
 	from = len(m.rows)
 	for i, hash := range m.digests.keys {
@@ -78,7 +77,8 @@ func (d *rowDigests) withDuplicates(from, to int, changed []*entry) (int, int) {
 	return from, to
 }
 
-// shownSize measures up to limit rows after the first skip.
+// shownSize returns the size of the rows that subscribers see: up to limit rows
+// after the first skip.
 func (d *rowDigests) shownSize(skip, limit int) resultSize {
 	rows := d.rows[min(skip, len(d.rows)):]
 	size := resultSize{rows: min(limit, len(rows))}
@@ -88,8 +88,8 @@ func (d *rowDigests) shownSize(skip, limit int) resultSize {
 	return size
 }
 
-// commonEnds returns how many entries at the start and at the end k.rows has in common with all
-// of the versions, and the memory of these entries.
+// commonEnds returns the lengths of the prefix and the suffix that m.rows has in
+// common with all of the versions, and the memory of these entries.
 func (m *incremental) commonEnds(versions []*version) (head, tail int, bytes int64) {
 	rows := m.rows
 	if len(rows) != len(m.digests.rows) {

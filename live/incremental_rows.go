@@ -15,16 +15,15 @@ type computedRow struct {
 	keys   []value.Value // one encoded key for each route
 }
 
-// storedIn reports whether e holds exactly this row.
 func (r computedRow) storedIn(e *entry) bool {
 	return e.sort == r.sort && equal(e.row, r.values) && equal(e.routeKeys, r.keys)
 }
 
-// rowCollector makes entries of computed rows, and reuses those of rows that have not changed.
+// rowCollector turns computed rows into entries, and reuses the entries of unchanged rows.
 type rowCollector struct {
 	glance   *resultRead
 	query    *predicate.Query
-	previous map[string]*entry // by id
+	previous map[string]*entry // the entries that may be reused, by id
 	repeats  map[string]int    // number of collected rows with each identity
 	entries  []*entry
 	id       []byte
@@ -62,10 +61,10 @@ func (c *rowCollector) add(row computedRow) error {
 	return nil
 }
 
-// repeatSize is the number of bytes that appendRepeat appends for a duplicate.
 const repeatSize = 8
 
-// appendRepeat makes an id of an identity that repeat earlier rows have too.
+// appendRepeat turns a row's identity into a unique entry id, by appending the
+// number of earlier rows with the same identity unless that is 0.
 func appendRepeat(identity []byte, repeat int) []byte {
 	if repeat == 0 {
 		return identity

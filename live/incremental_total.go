@@ -15,21 +15,21 @@ const maxPartials = 2048
 
 // total is the state of a query with a [predicate.Total], apart from its partial aggregates.
 type total struct {
-	rerun          // holds the one row
-	row   []*entry // the same, as keep returns it
-	// unsplit is set once the partial aggregates have been given up. The statement itself then
-	// runs after each relevant change.
+	rerun          // builds the result's only row
+	row   []*entry // that row, as maintain returns it
+	// unsplit is set once the partial aggregates were dropped, because they were too
+	// many or failed. The whole statement then runs after each relevant change.
 	unsplit bool
 }
 
-// partialQuery returns q with the columns of its partial aggregates.
 func partialQuery(q *predicate.Query) *predicate.Query {
 	partial := *q
 	partial.Columns = q.Rerun.Incremental.Total.Columns
 	return &partial
 }
 
-// maintainTotal is keep for a query with a [predicate.Total].
+// maintainTotal returns the only row of a query with a [predicate.Total]. It updates
+// the partial aggregates and combines them, or else runs the whole statement.
 func (m *incremental) maintainTotal(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) ([]*entry, error) {
@@ -41,7 +41,8 @@ func (m *incremental) maintainTotal(
 		if errors.Is(err, errLargeRow) {
 			return nil, err
 		}
-		// The partials may exceed a limit that the total does not. Any other error occurs again.
+		// The partial aggregates may exceed a limit that the total does not, so run the
+		// statement instead. Any other error will recur in that run.
 		m.rows, m.total.unsplit = nil, true
 	} else {
 		dirty, ok, err := m.findDirtyKeys(ctx, rr, since)

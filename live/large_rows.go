@@ -8,33 +8,36 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
-// Reads take turns on the processors, and each holds its current row meanwhile, several times over:
-// in the store's block, in the record and decoded. If a hundred subscribers read one large message
-// from history, all of them would hold it at once. Charging them is not enough, since a passing
-// shortage would then end honest subscriptions.
+// Reads are time-sliced, and each holds its current row meanwhile, in several copies: in
+// the store's block, in the record and decoded. If a hundred subscribers read one large
+// message from history, all of them would hold it at once. Charging them for the memory is
+// not enough, since a brief shortage would then end well-behaved subscriptions.
 //
-// So only a few reads work on large rows at a time, one for each user. A row's size is known only
-// once it is loaded. A read that finds no free slot then gives up, waits for one while it holds
-// nothing else, and starts again. A read that expects large rows takes the slot beforehand.
+// So only a few reads work on large rows at a time, and at most one per user. A
+// row's size is known only once it is loaded. A read that finds no free slot then
+// gives up, waits for one while it holds nothing else, and starts again. A read
+// that expects large rows takes the slot beforehand.
 
 const (
 	largeRowBytes = 128 << 10
 	largeRowSlots = 3
 )
 
-// errLargeRow stops a read that needs a slot for large rows.
 var errLargeRow = errors.New("live: no slot for large rows is free")
 
-// largeRowClaim is a subscription's use of those slots.
+// largeRowClaim is a subscription's state for acquiring one of the hub's slots
+// for reading large rows.
 type largeRowClaim struct {
 	slot fair.Slot // only the poller uses it
-	// expected is set if the last read has met a large row, or Publish has postponed one.
+	// expected is set if the next read is likely to need a slot: the last read found
+	// a large row, or Publish left one to be read from history.
 	expected atomic.Bool
 }
 
 func isLarge(c *Change) bool { return payloadSize(c.Old)+payloadSize(c.New) > largeRowBytes }
 
-// withLargeRows calls read, and again with a slot if it fails with errLargeRow.
+// withLargeRows calls read. If that fails with errLargeRow, it waits for one of the
+// slots for reading large rows, and calls read again.
 func (s *Subscription) withLargeRows(ctx context.Context, read func() error) (err error) {
 	c := &s.largeRows
 	defer c.slot.Release()
@@ -50,7 +53,8 @@ func (s *Subscription) withLargeRows(ctx context.Context, read func() error) (er
 	return read()
 }
 
-// admitLargeRow returns errLargeRow unless s has or gets a slot.
+// admitLargeRow takes a large-row slot for s without waiting, unless s has one.
+// It returns errLargeRow if none is free.
 func (s *Subscription) admitLargeRow() error {
 	c := &s.largeRows
 	if c.expected.Store(true); !c.slot.Held() {

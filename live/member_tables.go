@@ -16,9 +16,8 @@ import (
 // such a result are therefore its own: at least the shard's, and raised by one where that has not
 // advanced. They identify no state of the store, so a resumed subscription always gets a Resync.
 
-// memberChanges is the set of members whose rows or membership changed since the last update.
 type memberChanges struct {
-	all   bool // unknown or too many
+	all   bool // any member may have changed: they are unknown or too many
 	users map[ident.UserID]struct{}
 }
 
@@ -66,7 +65,8 @@ func (r *materializedResult) touchLocked(applied clock.Seq) {
 	r.touched = max(r.touched, applied)
 }
 
-// takeMemberChanges must be called before the view for an update is opened.
+// takeMemberChanges returns and clears the pending member changes. Call it before
+// opening the view for an update, so that the view includes them.
 func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	if !readsMembers(r.query) {
 		return changes
@@ -77,7 +77,8 @@ func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	return changes
 }
 
-// nextSeq returns the seq of the version that was computed from g.
+// nextSeq returns the seq for the version that was computed from rr: that of the
+// view, or the result's own for a query over members' tables.
 func (r *materializedResult) nextSeq(rr *resultRead) clock.Seq {
 	if !readsMembers(r.query) {
 		return rr.applied
@@ -90,15 +91,16 @@ func (r *materializedResult) nextSeq(rr *resultRead) clock.Seq {
 	return r.ownSeq
 }
 
-// keepTouchedLocked keeps the result outdated if it was touched during the update that set r.pos.
+// keepTouchedLocked keeps a result over members' tables marked as outdated if
+// another change was reported during the update that has just set r.pos.
 func (r *materializedResult) keepTouchedLocked() {
 	if readsMembers(r.query) && r.touched > r.touchedBefore {
 		r.touched = max(r.touched, r.pos+1)
 	}
 }
 
-// addMemberKeys adds the keys of the changed members. It returns false if the whole query must be
-// run instead.
+// addMemberKeys adds the ids of the changed members to the dirty keys. It returns
+// false if the whole query must be run instead.
 func (m *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
 	if changes.empty() {
 		return true

@@ -6,11 +6,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Who follows rows of a group is told nothing that was committed after the end of their
-// membership. EndMember is called before that commit and later ones are published, and so ends
-// whoever is told by Publish. What a subscription has read from the store may be newer: Settle is
-// called before it is handed out. It is called once more when the subscription is registered,
-// which EndMember may not have found yet.
+// A subscriber to a group's rows must receive nothing that was committed after
+// its membership ended. Three checks ensure this:
+//
+//   - EndMember is called before that commit is published, which covers the
+//     events that Publish queues.
+//   - A read of the store may see newer commits, so Settle is called before its
+//     messages are returned.
+//   - Settle is also called after Subscribe, in case EndMember ran before the
+//     subscription was registered.
 
 // EndMember ends a member's subscriptions to a group's rows with [Revoked] and the
 // error why. If member is "", it ends all subscriptions to the group's rows.
@@ -33,12 +37,13 @@ func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
 	}
 }
 
-// rerunWithNewRole discards a result that may have deleted rows, whose contents only some roles
-// see. The subscriber receives the difference, or a new snapshot if it was still loading one.
+// rerunWithNewRole recomputes a result that may include deleted rows, whose
+// contents only some roles may see. The subscriber receives the difference, or a
+// new snapshot if it was still loading one.
 func (s *Subscription) rerunWithNewRole() {
 	r := s.resultSub.result
 	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.resultSub.ownRerun != nil {
-		return // it reads no deleted rows, or all members share it
+		return // the query reads no deleted rows, or its result is the same for all roles
 	}
 	view, applied := s.hub.opts.Source.View(s.shard.id)
 	view.Release()
@@ -98,8 +103,9 @@ func (s *Subscription) sharesGroupResult() bool {
 	return s.resultSub != nil && s.resultSub.ownRerun != nil && s.resultSub.ownRerun.Incremental != nil
 }
 
-// withinPublished reports whether a member has read nothing newer than the published commits.
-// EndMember and RecheckMember have been called for those, so there is no need to call Settle.
+// withinPublished reports whether the subscription shares a group's result and has
+// read nothing newer than the published commits. EndMember and RecheckMember have
+// been called for those commits, so the access check in Settle can be skipped.
 func (s *Subscription) withinPublished() bool {
 	if !s.sharesGroupResult() {
 		return false
@@ -109,7 +115,6 @@ func (s *Subscription) withinPublished() bool {
 	return s.state == liveResult && s.base < s.resultSub.pos && s.resultSub.pos <= s.shard.published
 }
 
-// allowsCursor reports whether the subscriber may resume after a cursor; see Spec.MayResume.
 func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 	if s.mayResume == nil {
 		return true, nil

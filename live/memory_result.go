@@ -2,26 +2,26 @@ package live
 
 import "slices"
 
-// A materialized result has one account. While the result is computed, the keeper charges each
-// new entry, so that a refusal comes before the memory is taken. Afterwards the account is set to
-// what is still referenced. The subscriber who caused the latest computation pays.
+// A materialized result has one memory account. During an update, the maintainer
+// charges for each new entry, so that a refusal comes before the memory is used.
+// Afterwards the account is set to the size that is still referenced. The
+// subscriber who triggered the latest update pays.
 
 // resultOverhead is the memory of a materialized result apart from its entries.
 const resultOverhead = 1 << 10
 
-// size returns the memory of an entry.
 func (e *entry) size() int64 {
 	return int64(entryOverhead + len(e.id) + len(e.sort) + rowSize(e.row) + rowSize(e.routeKeys))
 }
 
-// retainedSize returns the memory that the result keeps alive: the keeper's state, the current and
-// previous versions, and older versions that slow subscribers still have. Entries that several of
-// them share count once.
+// retainedSize returns the memory that the result keeps alive: the maintainer's
+// state, the current and previous versions, and older versions that slow
+// subscribers still have. Shared entries count once.
 //
-// REQUIRES: the caller holds r.turn.
+// REQUIRES: the caller holds r.updateLock.
 func (r *materializedResult) retainedSize() int64 {
 	older := r.olderVersions()
-	var head, tail int // entries that all lists have in common, which are counted in total
+	var head, tail int // lengths of the prefix and suffix common to all lists, counted once in total
 	var total int64
 	if m, ok := r.maintainer.(*incremental); ok && r.prev != nil {
 		head, tail, total = m.commonEnds(append([]*version{r.prev, r.cur}, older...))
@@ -46,18 +46,17 @@ func (r *materializedResult) retainedSize() int64 {
 	for _, v := range older {
 		total += count(v.entries) + 8*int64(len(v.entries))
 	}
-	switch k := r.maintainer.(type) {
+	switch m := r.maintainer.(type) {
 	case *window:
-		total += count(k.rows)
+		total += count(m.rows)
 	case *incremental:
-		total += count(k.rows) + int64(k.publishedBytes)
+		total += count(m.rows) + int64(m.publishedBytes)
 	case *aggregates:
-		total += int64(k.bytes)
+		total += int64(m.bytes)
 	}
 	return total
 }
 
-// olderVersions returns the versions before prev that subscribers still have.
 func (r *materializedResult) olderVersions() (older []*version) {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()

@@ -15,24 +15,26 @@ import (
 const (
 	freeQueryBytes = 16 << 10
 	freeStateBytes = 2 << 10
-	// partBytes is the memory of an idle part, with its group and feed.
+	// partBytes is the memory of an idle subscription with Spec.Part, including its
+	// queryGroup and feed.
 	partBytes = 2 << 10
 )
 
-// queryKey identifies a compiled query that one user's subscriptions hold.
 type queryKey struct {
 	owner    ident.UserID
 	compiled *liveshare.Size
 }
 
-// queryCharge is the charge for a compiled query.
+// queryCharge is the memory charge for a compiled query, which one user's
+// subscriptions to it share.
 type queryCharge struct {
 	key     queryKey
-	holders int // guarded by Hub.mu
+	holders int // number of subscriptions that share it; guarded by Hub.mu
 	memory  memory.Account
 }
 
-// openAccounts charges a new subscription. If it succeeds, the caller must call closeAccounts.
+// openAccounts charges a new subscription for its state and its compiled query.
+// If it succeeds, the caller must call closeAccounts.
 func (s *Subscription) openAccounts(q *predicate.Query) error {
 	s.memory.OpenLive(s.hub.opts.Memory, s.payer)
 	err := s.chargeState()
@@ -60,7 +62,7 @@ func (s *Subscription) chargeQuery(size *liveshare.Size) error {
 	if err := fresh.memory.Grow(int64(max(bytes, 0))); err != nil {
 		return err
 	}
-	if s.holdCharge(key, fresh); s.charge != fresh { // another subscription was faster
+	if s.holdCharge(key, fresh); s.charge != fresh { // another subscription registered it first
 		fresh.memory.Close()
 	}
 	return nil
@@ -82,7 +84,8 @@ func (s *Subscription) holdCharge(key queryKey, fresh *queryCharge) bool {
 	return true
 }
 
-// chargeState charges for what s keeps until its next poll. Only the poller may call it.
+// chargeState charges for the memory that s retains until its next Poll. Only the
+// polling goroutine may call it.
 func (s *Subscription) chargeState() error {
 	bytes := s.visible.size() + s.held.memorySize()
 	if s.snap != nil {
@@ -99,7 +102,8 @@ func (s *Subscription) chargeState() error {
 	return s.memory.Resize(int64(bytes))
 }
 
-// canRetainPage reports whether s could keep a page of so many bytes until its next poll.
+// canRetainPage reports whether s has the memory to retain a partial page of this
+// size until its next Poll, and reserves it.
 func (s *Subscription) canRetainPage(bytes int) bool {
 	return bytes <= freeStateBytes || s.memory.Resize(int64(bytes+partBytes)) == nil
 }

@@ -22,14 +22,14 @@ type Ack struct {
 	Warnings      []string // warnings about the query
 	SchemaVersion ident.SchemaVersion
 	BatchSize     int // maximum number of rows in a Batch
-	OmittedGroups int // as in Progress
+	OmittedGroups int // see Progress.OmittedGroups
 }
 
 // Schema is the first message of a subscription that continues an earlier one. If the
 // earlier one delivered only part of a commit, that whole commit is delivered again.
 type Schema struct {
 	Columns       []result.Column
-	Key           []string // as in Ack
+	Key           []string // the columns that identify a row
 	SchemaVersion ident.SchemaVersion
 }
 
@@ -67,7 +67,7 @@ type Progress struct {
 	// have no rows.
 	Regrouped bool
 	// OmittedGroups is the number of the user's groups that a subscription over all groups
-	// does not follow at present; see Options.MaxGroups.
+	// currently omits; see Options.MaxGroups.
 	OmittedGroups int
 }
 
@@ -186,16 +186,20 @@ type Event struct {
 	// Commit marks this query's last event in a commit. Save its Seq as the cursor.
 	Commit bool
 
-	rowSeq    clock.Seq // of the row's version, also where Seq is not
-	oldSeq    clock.Seq // of the version before, of a stream
-	unchanged bool      // an Update for who lacks that one: the query shows no difference
-	id        string    // of the entry of a kept result; the row's key for who left rows out
-	size      int       // bytes, for the bounds of queues
+	rowSeq clock.Seq // seq of the row's version; 0 for a materialized result
+	oldSeq clock.Seq // seq of the row's previous version; only for STREAM tables
+	// unchanged marks an Update of a STREAM row that changes no projected column. It
+	// is delivered only to subscribers that lack the previous version, as an Insert.
+	unchanged bool
+	// id identifies the row: entry.id in a materialized result, and otherwise the
+	// primary key, which is set only if a visibleSet may need it.
+	id   string
+	size int // bytes of memory, counted against the queue limits
 
 	encoding sync.Mutex
-	encoded  atomic.Bool // body is set
+	encoded  atomic.Bool // true once body is set
 	body     []byte
-	refs     atomic.Int32 // that hold the body
+	refs     atomic.Int32 // calls of Hold that have not been released
 }
 
 // Append describes text that was appended to a column.

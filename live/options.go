@@ -161,20 +161,21 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// stallTime is how long an event may wait for a subscriber who does not end for
-// it: then the subscriber is given it and what follows from history. So those who
-// take nothing cost a commit nothing, however little it tells.
+// stallTime is the maximum age of a subscriber's oldest queued event, relative to
+// the newest. Beyond it the queue is dropped and the subscriber catches up from
+// history, so that one that never polls stops adding work to commits. It does not
+// apply to the policy Disconnect.
 const stallTime = 2 * time.Second
 
 var stallSpan = clock.SeqAt(clock.Epoch.Add(stallTime))
 
-// overloadQueueBytes is what may wait for one subscriber while too much waits for all.
+// overloadQueueBytes limits each subscriber's queue while Options.Total is exceeded.
 const overloadQueueBytes = 16 << 10
 
 // Policy determines what happens when a subscriber's queue overflows.
 type Policy string
 
-// The policies.
+// The values of [Policy].
 const (
 	Replay     Policy = "replay"     // the default: catch up from history without losing changes
 	Disconnect Policy = "disconnect" // end with SLOW_CONSUMER and a cursor to resume from
@@ -194,8 +195,8 @@ type SubscribeOptions struct {
 	LastRows *int
 	// BatchSize is the maximum number of rows in a Batch; 0 means the hub's default.
 	BatchSize int
-	// From resumes after a cursor instead of reading a snapshot. A subscription over
-	// all groups uses Groups instead.
+	// From, if not nil, resumes after that cursor instead of reading a snapshot. A
+	// subscription over all of a user's groups passes its cursor in Groups instead.
 	From   *clock.Seq
 	Groups string `json:",omitempty"`
 	// Policy defaults to Replay. With Conflate, resuming from a cursor is one catch-up
@@ -217,8 +218,9 @@ type Spec struct {
 	// MayResume, if not nil, reports whether the subscriber may receive the changes after
 	// a cursor. If not, the subscriber gets a [Resync] and a new snapshot instead.
 	MayResume func(cursor clock.Seq) (bool, error)
-	// Reader marks a subscriber who may read only the user's current rows. Its changes can't be
-	// traced, and [Hub.EndUser] for that user ends the subscription only if May fails.
+	// Reader marks a subscriber who may read User's current rows, but not their
+	// history. [Hub.Trace] refuses such a subscription, and [Hub.EndUser] for User
+	// ends it only if May returns an error.
 	Reader bool
 	// OfGroups marks a query over all of the owner's groups. Such a subscription
 	// delivers no rows itself. It represents the query in limits and system tables,
@@ -244,7 +246,7 @@ type Spec struct {
 	// typically those of one socket. The subscription that exceeds it is handled
 	// according to its Policy.
 	Budget *Budget
-	// Payer is whose share of Options.Memory the subscription draws from.
+	// Payer identifies whose share of Options.Memory the subscription is charged to.
 	Payer memory.Payer
 	// Notify, if not nil, is called when an idle subscriber should call Poll again. It
 	// is called with no lock held, possibly on a committing goroutine, so it must not
@@ -257,8 +259,9 @@ type Spec struct {
 	// OnEnd, if not nil, is called once when a subscription that Subscribe has returned
 	// ends. The rules for Notify apply.
 	OnEnd func()
-	// RunOwnQuery makes this subscriber's Query.Rerun.Run compute a shared result whenever
-	// the subscriber updates it. Otherwise that of the result's first subscriber does.
+	// RunOwnQuery selects the function that recomputes a shared result when this
+	// subscriber triggers the update: its own Query.Rerun.Run if true, and otherwise
+	// that of the result's first subscriber.
 	RunOwnQuery bool
 	// RunOverlaid is like Query.Rerun.Incremental.Run, but reads the rows of overlay in place of
 	// the stored ones. If it is nil, a re-evaluated query resumes only if nothing has changed.

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// rowIterator is what the walks of package table have in common.
 type rowIterator interface {
 	Next() bool
 	PK() []byte
@@ -28,19 +27,16 @@ type seekableRows interface {
 	Err() error
 }
 
-// primaryRows is a walk over the primary key.
 type primaryRows struct{ *table.Rows }
 
 // Key returns the current primary key.
 func (r primaryRows) Key() []byte { return r.PK() }
 
-// indexKeys is a walk over an index that reads no rows.
 type indexKeys struct{ *table.Entries }
 
 // Record returns an empty record.
 func (indexKeys) Record() row.Record { return row.Record{} }
 
-// ownerRows are one owner's rows of a table in a view.
 type ownerRows struct {
 	rows table.Table
 	view *store.View
@@ -50,7 +46,8 @@ type ownerRows struct {
 func (rr *resultRead) ownerRows() ownerRows { return ownerRows{rr.rows, rr.view, rr.user} }
 func (r *storeRead) ownerRows() ownerRows   { return ownerRows{r.rows, r.view, r.user} }
 
-// usablePath returns a path if a view can read it, and otherwise the query's range of primary keys.
+// usablePath returns path if its indexes are complete in the view v. Otherwise,
+// or if path is nil, it returns a scan of the query's primary key range.
 func usablePath(
 	v *store.View, rows table.Table, q *predicate.Query, path *predicate.Path,
 ) (*predicate.Path, error) {
@@ -65,7 +62,8 @@ func usablePath(
 	return path, nil
 }
 
-// isComplete reports whether there is a path, and its indexes have all rows of a view.
+// isComplete reports whether path is not nil, and all indexes that it uses are
+// fully built in the view v.
 func isComplete(v *store.View, rows table.Table, path *predicate.Path) (ok bool, err error) {
 	if path != nil && path.Index != nil {
 		return rows.IndexComplete(v, path.Index.ID)
@@ -77,19 +75,20 @@ func isComplete(v *store.View, rows table.Table, path *predicate.Path) (ok bool,
 	return ok, err
 }
 
-// pathRows walks the records in the spans of a path, which may include deleted ones.
+// pathRows iterates over the records in the spans of a path, including tombstones.
 type pathRows struct {
 	seekableRows
 	left    []table.Span
 	reverse bool
 	headers bool
-	prefix  int // bytes of each key that a merge skips
+	prefix  int // length of the key prefix that mergedRows ignores when it compares
 }
 
-// keysOnly is the number of rows that a walk wants if it needs only their primary keys.
+// keysOnly is passed as the number of wanted rows to read only primary keys.
 const keysOnly = -1
 
-// openPath starts a walk. wanted is about how many rows will be read, 0 for all, or keysOnly.
+// openPath returns an iterator over a path. wanted estimates how many rows will
+// be read; it is 0 for all, or keysOnly.
 func (o ownerRows) openPath(ctx context.Context, path *predicate.Path, wanted int) rowIterator {
 	if path.Prefixes == nil {
 		return o.openSpans(ctx, path, path.Spans, wanted)
@@ -149,7 +148,8 @@ func (p *pathRows) Next() bool {
 	return true
 }
 
-// open starts a walk over a path. It reads the branches instead if they find few enough rows.
+// open returns an iterator over a path. For a path with the branches of an OR, it
+// reads by their keys if there are at most ScanRows, and otherwise scans.
 func (rr *resultRead) open(
 	ctx context.Context, path *predicate.Path, wanted int,
 ) (rowIterator, error) {
@@ -166,8 +166,8 @@ func (rr *resultRead) open(
 	return rr.ownerRows().openPath(ctx, path, wanted), nil
 }
 
-// scanMatches calls visit with the rows of a path that match, until it returns false. done is false if
-// it gave up after reading budget rows.
+// scanMatches calls visit for the rows of a path that match the query, until
+// visit returns false. done is false if it gave up after reading budget rows.
 func (rr *resultRead) scanMatches(ctx context.Context, path *predicate.Path, wanted, budget int,
 	visit func(pk []byte, rec row.Record, vals []value.Value) (bool, error),
 ) (done bool, err error) {

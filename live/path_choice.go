@@ -12,40 +12,40 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// All owners share a compiled query, and it outlives any size of their tables. So each read chooses
-// among the query's paths by counting their keys side by side. The first path to run out of keys is
-// the narrowest, and no other has been counted further.
+// A path is a way to find a query's rows, by primary key or through an index. The best one
+// depends on the data, and a compiled query is shared by all owners while their tables
+// grow. So each read chooses a path by counting the keys of all of them in lockstep. The
+// first to run out of keys is the narrowest, and no other has been counted further.
 //
-// A path that has the query's order can stop early, but only its rows show when. So the count
-// pauses at a limit, the ordered paths get to read as many rows, and the limit doubles. The work
-// stays within a small multiple of the best path's.
+// A path in the query's order can stop early, but only reading its rows shows when.
+// So the count pauses at a limit, each ordered path may read that many rows, and the
+// limit doubles. The work stays within a small multiple of the best path's.
 //
-// The plan of a SELECT can't do these reads: it returns neither records nor their seqs, and a page
-// of a snapshot has to stop after a number of rows and show an earlier state.
+// An ordinary SELECT plan can't do these reads: it returns neither records nor their
+// seqs, and a snapshot page must stop after a number of rows and show an earlier state.
 
-// keyCounter counts the keys of one path.
 type keyCounter struct {
 	path *predicate.Path
 	keys rowIterator // nil for a path with Branches
 
 	branches []*pathRace
-	chosen   []*predicate.Path // for the branches that have been counted
+	chosen   []*predicate.Path // the narrowest path of each branch counted so far
 }
 
-// pathRace counts the keys of a path and of its alternatives.
+// pathRace finds the narrowest of a path and its alternatives, by counting their keys in lockstep.
 type pathRace struct {
 	counters []*keyCounter
 	counted  int
-	maxUnion int // keys that a path with Branches can have
+	maxUnion int // a path with Branches is disqualified beyond this many keys
 }
 
-// hasChoice reports whether a path or one of its branches has alternatives.
 func hasChoice(path *predicate.Path) bool {
 	return path != nil && (path.Alternatives != nil || slices.ContainsFunc(path.Branches, hasChoice))
 }
 
-// start adds the usable paths. Those in the order of the primary key are counted only within page,
-// unless it is nil. The race must be closed, also after an error.
+// start adds first and its alternatives to the race, apart from those with
+// incomplete indexes. If page is not nil, the paths in primary key order are
+// counted only within it. The race must be closed, even after an error.
 func (r *pathRace) start(ctx context.Context, o ownerRows, first *predicate.Path,
 	page *table.Span,
 ) error {
@@ -73,8 +73,8 @@ func (r *pathRace) start(ctx context.Context, o ownerRows, first *predicate.Path
 	return nil
 }
 
-// step counts one more key of each path, and returns a path that has run out, or nil. A failed walk
-// also runs out, and close returns its error.
+// step counts one more key of each path, and returns a path that has no more keys,
+// or nil. A failed iterator also counts as exhausted; close returns its error.
 func (r *pathRace) step() *predicate.Path {
 	r.counted++
 	for _, c := range r.counters {
@@ -126,12 +126,14 @@ func (r *pathRace) close() (err error) {
 	return err
 }
 
-// firstLimit returns the first limit on keys and rows, for a read that needs so many matches.
+// firstLimit returns how many keys to count, and rows to read, in the first round
+// of choosing a path for a read that needs wanted matches.
 func firstLimit(wanted int) int { return 2*wanted + 16 }
 
-// readBest calls read with the cheapest of a path and its alternatives. Before that, it may try the
-// ordered ones with a budget of rows, so read must start afresh each time, and report whether it
-// has finished. wanted is the number of rows that it needs of an ordered path.
+// readBest calls read with the cheapest of a path and its alternatives. Before
+// that, it may try the ordered ones with a budget of rows, so read must start
+// afresh each time, and report whether it has finished. wanted is the number of
+// rows that read needs from an ordered path.
 func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted int,
 	read func(path *predicate.Path, budget int) (done bool, err error),
 ) (err error) {
@@ -161,15 +163,15 @@ func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted
 	return err
 }
 
-// pageChoice is the path that the pages of a snapshot use.
 type pageChoice struct {
 	path   *predicate.Path // nil to scan the table
-	limit  int             // of the last count
-	budget int             // rows to read until the next count
+	limit  int             // the limit on keys in the last pathRace
+	budget int             // rows that may be read before the path is chosen again
 }
 
-// choosePath returns the path for a page of a snapshot. If all have many keys, it takes the one in
-// the order of the primary key that has come furthest with the same number.
+// choosePath returns the path for a snapshot page: the one with the fewest keys.
+// If all exceed the limit, it returns the path in primary key order that advanced
+// furthest within that limit, or nil to scan the table.
 func (r *storeRead) choosePath(ctx context.Context, span table.Span, wanted int) (
 	_ *predicate.Path, err error,
 ) {

@@ -6,12 +6,13 @@ import (
 	"slices"
 )
 
-// mergedRows merges the walks over the prefixes of a path, by the rest of their keys.
+// mergedRows merges the iterators over a path's key prefixes, such as one for
+// each value of an IN list. It orders the rows by the rest of their keys.
 type mergedRows struct {
-	*pathRows // the walk that has the current row; nil before the first
+	*pathRows // the iterator with the current row; nil before the first
 
 	all     []*pathRows
-	waiting []*pathRows // the other walks that have a row, in order
+	waiting []*pathRows // the other iterators that have a row, sorted by that row
 }
 
 // Next moves to the next record.
@@ -43,7 +44,7 @@ func compareSuffixes(a, b *pathRows) int {
 	return bytes.Compare(a.Key()[a.prefix:], b.Key()[b.prefix:])
 }
 
-// Close closes all walks, and returns their errors.
+// Close closes all iterators, and returns their errors.
 func (m *mergedRows) Close() (err error) {
 	for _, p := range m.all {
 		err = errors.Join(err, p.Close())

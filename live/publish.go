@@ -5,22 +5,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// feedJob is what one Publish has to tell one feed.
+// feedJob is the work of one Publish call for one feed.
 type feedJob struct {
 	changes []*Change
-	groups  []*groupJob // all that are told
-	scans   int         // the first of groups, which are cheap and look at every change
+	groups  []*groupJob // all groups that the changes may affect
+	scans   int         // groups[:scans] are cheap, and evaluate every change
 	indexes []*valueIndex
 	lookups []lookup
-	touched [][]*groupJob // the other cheap groups that each change may concern
-	budget  *workBudget   // of the feed's owner
+	touched [][]*groupJob // for each change, the cheap groups found by an index
+	budget  *workBudget   // shared by all jobs of the feed's owner
 	// unindexed has the indexes whose lookups have exceeded the budget.
 	unindexed []*valueIndex
 
-	hasLargeRows bool // see large_rows.go
+	hasLargeRows bool // a change exceeds largeRowBytes
 }
 
-// groupJob is what one Publish has to tell the subscriptions of one query.
 type groupJob struct {
 	group   *queryGroup
 	builder eventBuilder
@@ -75,8 +74,8 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	}
 }
 
-// collectJobs notes that there is something newer to read, and collects who is to be
-// told what.
+// collectJobs advances sh.published, records expired rows, and returns a job for
+// each changed feed that may have live subscriptions.
 func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -119,7 +118,6 @@ func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
 	return jobs
 }
 
-// addScan adds a group that any change may concern.
 func (j *feedJob) addScan(g *groupJob) {
 	j.groups = append(j.groups, g)
 	if !g.postponed {
@@ -128,8 +126,8 @@ func (j *feedJob) addScan(g *groupJob) {
 	}
 }
 
-// findGroups looks up whom the changes concern. Who becomes live from here on has
-// read a view that holds them.
+// findGroups adds the groups that the value indexes find for the jobs' changes. A subscription
+// that becomes live later needs no events, because it has read the changes from a view.
 func (sh *shard) findGroups(jobs []*feedJob) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -142,7 +140,7 @@ func (sh *shard) findGroups(jobs []*feedJob) {
 // of one schema version.
 func (j *feedJob) buildEvents(im *images) {
 	scans := j.groups[:j.scans]
-	var open []*groupJob // of the present commit
+	var open []*groupJob // groups that an index has found in the current commit
 	for i, c := range j.changes {
 		if j.budget.exhausted() {
 			j.postponeAll()
@@ -191,8 +189,8 @@ func (g *groupJob) flush() {
 	}
 }
 
-// deliver appends the events to the backlogs of their groups, and returns whom
-// to wake and who ended.
+// deliver appends the events to the backlogs of their groups. It returns the
+// subscriptions to notify, and those of them that have ended.
 func (sh *shard) deliver(applied clock.Seq, jobs []*feedJob) (wake, finished []*Subscription) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -215,8 +213,8 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*feedJob) (wake, finished []*
 	return wake, finished
 }
 
-// deliverLocked appends to wake those who had nothing to read before, and those
-// who have ended or must read from history.
+// deliverLocked appends the job's events to the group's backlog. It adds to wake
+// the subscriptions that were idle, have ended, or must now read history.
 func (j *groupJob) deliverLocked(wake []*Subscription) []*Subscription {
 	g := j.group
 	if j.err != nil {

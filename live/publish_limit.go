@@ -23,15 +23,16 @@ import (
 
 // Amounts of work, in the unit of liveshare.Cost.Work.
 const (
-	// An owner's budget is ownerWork, and a small part of what the changes took to apply.
+	// An owner's budget for one Publish call is ownerWork, plus changeCredit for
+	// each change and byteCredit for each byte of its rows.
 	ownerWork    = 8 << 20
 	changeCredit = 1 << 10
 	byteCredit   = 2
 
-	visitWork           = 16  // for looking at a group or a column
-	matchWork           = 64  // for a group that an index has found
-	lookupWork          = 256 // for the keys of one change in one index
-	eventWork           = 512 // for an event, apart from its columns
+	visitWork           = 16  // visiting one query group or column
+	matchWork           = 64  // handling one query group that an index has found
+	lookupWork          = 256 // looking up one change in one value index
+	eventWork           = 512 // building one event, apart from its columns
 	exactKeyWorkPerByte = 4
 )
 
@@ -49,7 +50,6 @@ func (b *workBudget) spend(work int) bool {
 
 func (b *workBudget) exhausted() bool { return b.left < eventWork }
 
-// assignBudgets gives the jobs of each owner one budget.
 func assignBudgets(jobs []*feedJob) {
 	budgets := make(map[ident.UserID]*workBudget)
 	for _, j := range jobs {
@@ -73,7 +73,6 @@ func payloadSize(r *row.Record) int {
 
 func isExpensive(q *predicate.Query) bool { return q.Sharing.Cost.Expensive != "" }
 
-// evaluationWork returns the work of a cheap query for the change that im has loaded.
 func evaluationWork(q *predicate.Query, im *images) int {
 	work := eventWork
 	if im.old != nil {

@@ -24,31 +24,33 @@ func (e *GoneError) Error() string {
 	return "live: the table is no longer available: " + string(e.Reason)
 }
 
-// errTableDropped ends a reading because its table was dropped.
 var errTableDropped error = &GoneError{TableDropped}
 
-// errTrimmed stops a reading because history does not reach back to it.
+// errTrimmed stops a read because history no longer has the changes that it
+// needs. The subscriber then receives a Resync.
 var errTrimmed = errors.New("live: the required history has been trimmed")
 
 // yieldEvery is how many rows a snapshot or replay filters between two calls of fair.Yield. It is
 // low because a filter can be slow.
 const yieldEvery = 8
 
-// errUnknownCursor stops a resumption because its cursor is not of this history.
+// errUnknownCursor stops a resume because the cursor does not belong to this
+// history. The subscriber then receives a Resync.
 var errUnknownCursor = errors.New("live: the cursor does not belong to this history")
 
-// storeRead is one Poll's use of the store. It holds a view while it lasts.
+// storeRead is the state of one Poll's or Trace's read of the store. It holds a
+// view until it is closed.
 type storeRead struct {
 	sub          *Subscription
 	query        *predicate.Query
 	user         ident.UserID
 	rows         table.Table
 	view         *store.View
-	applied      clock.Seq // what the view holds of the shard
+	applied      clock.Seq // the view contains the shard's commits up to this seq
 	expiredBelow clock.Seq // rows with a lower seq have expired
 
 	work     workspace
-	rowsRead int64 // rows and changes
+	rowsRead int64 // stored rows and changes read so far
 }
 
 func (r *storeRead) images() images {
@@ -60,8 +62,8 @@ func (r *storeRead) close() {
 	r.view.Release()
 }
 
-// read lets a subscription that is not live do a piece of its work, with no
-// lock held.
+// read does one bounded read of the store for a subscription that is not live: it
+// validates a cursor, loads a page or replays changes. No lock may be held.
 func (s *Subscription) read(ctx context.Context, now state, most int) error {
 	if !s.hub.beginRead() {
 		return nil
@@ -95,7 +97,7 @@ func (s *Subscription) claim() fair.Claim {
 	return fair.Claim{User: s.owner, Role: ident.RoleUser}
 }
 
-// compute runs work in the subscriber's share of the processors, and at the subscriber's cost.
+// compute runs work in the subscriber's share of processor time, and charges the subscriber for it.
 func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
 	defer task.Pause()
@@ -105,7 +107,9 @@ func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	return s.meter.Measure(ctx, work)
 }
 
-// handleReadResult does what an error of reading asks for, and returns ctx's.
+// handleReadResult acts on the outcome of a read. It rechecks the subscriber's
+// access, and if err is not nil, restarts or ends the subscription. It returns an
+// error only if ctx has ended, in which case the read can be repeated.
 func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	var gone *GoneError
 	switch {
@@ -113,7 +117,7 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 		return ctx.Err()
 	case err == nil && s.withinPublished():
 		return nil
-	case !s.Settle(): // which may be why it has failed
+	case !s.Settle(): // access was lost, which may also have caused err
 	case err == nil:
 		return nil
 	case errors.Is(err, errTrimmed):
@@ -127,7 +131,8 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	case errors.As(err, &gone):
 		s.finish(gone.Reason, nil)
 	case s.part && fault.Is(err, fault.RateLimitExceeded):
-		// This code lets the query over all groups omit a stranger's group, and go on.
+		// SUBSCRIPTION_LIMIT makes the query over all groups omit this group and
+		// continue with the others.
 		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
 	default:
 		s.finish(Failed, fault.From(err))
@@ -157,7 +162,7 @@ func (s *Subscription) readState(ctx context.Context, now state, most int, u *co
 	return r.replay(ctx, most)
 }
 
-// openRead begins a reading, which the caller must close.
+// openRead starts a read on the current view. The caller must close it.
 func (s *Subscription) openRead(ctx context.Context) (*storeRead, error) {
 	source, t := s.hub.opts.Source, s.group.query.Table
 	part, ok := source.Partition(t, s.shard.id)
@@ -178,8 +183,8 @@ func (s *Subscription) openRead(ctx context.Context) (*storeRead, error) {
 	return r, nil
 }
 
-// checkHistory returns errTrimmed unless the view still has every change after seq
-// and every version that was current at it.
+// checkHistory returns errTrimmed unless the view still has every change after
+// seq, and every row version that was current at seq.
 func (r *storeRead) checkHistory(seq clock.Seq) error {
 	floor, err := r.rows.HistoryFloor(r.view, r.user)
 	if err == nil && seq < floor {
@@ -188,7 +193,7 @@ func (r *storeRead) checkHistory(seq clock.Seq) error {
 	return err
 }
 
-// restart tells the subscriber to drop what it has, and begins a new snapshot.
+// restart sends a Resync, so that the subscriber discards its rows, and starts a new snapshot.
 func (s *Subscription) restart(why ResyncReason) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -205,7 +210,6 @@ func (s *Subscription) restartLocked(why ResyncReason) {
 	s.setStateLocked(loading, 0)
 }
 
-// setState moves on to another state, unless the subscription has ended.
 func (s *Subscription) setState(next state, pos clock.Seq) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()

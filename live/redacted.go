@@ -8,10 +8,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// When a user is erased, or a dropped user's id is reused, an alias replaces the id in history too.
-// An old row with an alias may therefore differ from the one that a subscriber received, and the
-// update that set the alias appears to change nothing. Such a subscriber needs a new snapshot, and
-// a materialized result must be computed again.
+// isAlias reports whether v looks like the alias that replaces a user's id, also
+// in history, when the user is erased or the id is reused. An old row with an
+// alias may differ from the one that a subscriber received, and the update that
+// set the alias appears to change nothing. Such a subscriber needs a new
+// snapshot, and a materialized result must be recomputed.
 
 func isAlias(v value.Value) bool {
 	return v.Kind() == value.Text &&
@@ -23,8 +24,9 @@ func (im *images) mayBeRedacted() bool {
 	return im.old != nil && slices.ContainsFunc(im.before, isAlias)
 }
 
-// hasRedactedAuthor is like mayBeRedacted, but checks only the AUTHOR column. Row queries use it,
-// because an ordinary text must not cost them the changes that they have missed.
+// hasRedactedAuthor reports whether the loaded old row has an alias in its AUTHOR
+// column. Unlike mayBeRedacted it ignores other columns, so that ordinary text
+// that resembles an alias does not cost a subscriber its missed changes.
 func (im *images) hasRedactedAuthor(t *ddl.Table) bool {
 	i := t.AuthorColumn()
 	return i >= 0 && im.old != nil && im.table != nil && isAlias(im.before[i])

@@ -12,14 +12,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// checkContextEvery is the number of stored entries between two looks at the context.
+// checkContextEvery is the number of stored entries read between two checks for cancellation.
 const checkContextEvery = 256
 
-// replay reads the next changes from history, until it has composed most
-// events or read enough, or has reached the end of its view. Where that is all
-// that was published, the subscription becomes live.
+// replay reads the next changes from history, until it has built most events, has
+// reached a limit on reading, or is at the end of the view. If it has then read
+// everything that was published, the subscription becomes live.
 //
-// When it fails, or ctx ends, nothing has changed and it is done again.
+// If it fails or ctx ends, the position is unchanged and the call can be repeated.
 func (r *storeRead) replay(ctx context.Context, most int) error {
 	s := r.sub
 	s.shard.mu.Lock()
@@ -51,14 +51,15 @@ func (r *storeRead) replay(ctx context.Context, most int) error {
 	return nil
 }
 
-// replayProgress is how far a replay has come.
+// replayProgress is the state of one call of replay. It is copied to the
+// subscription only if the call succeeds.
 type replayProgress struct {
 	builder  eventBuilder
 	events   []*Event
-	pos      clock.Seq    // every change up to it was given to composer
-	caughtUp bool         // that is all the view has
-	visible  *visibleSet  // of the subscriber
-	expired  []expiredRow // after pos
+	pos      clock.Seq    // all changes up to this seq have been passed to builder
+	caughtUp bool         // pos has reached the end of the view
+	visible  *visibleSet  // nil if the subscriber has all matching rows
+	expired  []expiredRow // the STREAM rows that were removed or replaced after pos
 }
 
 func (r *storeRead) newProgress(pos clock.Seq) *replayProgress {
@@ -66,7 +67,8 @@ func (r *storeRead) newProgress(pos clock.Seq) *replayProgress {
 	return &replayProgress{builder: builder, pos: pos, visible: r.sub.visible}
 }
 
-// replayChanges gives the changes after p.pos to p.composer.
+// replayChanges passes the changes after p.pos to p.builder, until it has built
+// most events or reached a limit on reading.
 func (r *storeRead) replayChanges(ctx context.Context, p *replayProgress, most int) (err error) {
 	opts := &r.sub.hub.opts
 	im := r.images()
@@ -121,7 +123,8 @@ func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	if err != nil {
 		return err
 	}
-	// What had expired when another took its place is kept as deleted.
+	// History marks an expired row as deleted once another has replaced it, although
+	// it existed at the time of this change.
 	if before != nil {
 		before.Deleted = false
 	}
@@ -130,7 +133,7 @@ func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	}
 	expired := false
 	if v := p.visible; v != nil {
-		if len(p.expired) > 0 && p.expired[0].seq == e.Seq { // a row had expired that it replaces
+		if len(p.expired) > 0 && p.expired[0].seq == e.Seq { // the change replaces an expired row
 			x := &p.expired[0]
 			if p.expired = p.expired[1:]; v.has(x) {
 				before, expired = &x.old, true
@@ -150,7 +153,8 @@ func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	return err
 }
 
-// addExpired tells of the rows that had expired and were removed before seq.
+// addExpired builds the Delete events for the expired rows that were removed
+// before seq, apart from those that the subscriber never had.
 func (p *replayProgress) addExpired(im *images, seq clock.Seq) (err error) {
 	for ; err == nil && len(p.expired) > 0 && p.expired[0].seq < seq; p.expired = p.expired[1:] {
 		x := &p.expired[0]
@@ -166,7 +170,6 @@ func (p *replayProgress) addExpired(im *images, seq clock.Seq) (err error) {
 	return err
 }
 
-// unlessDeleted returns r unless it is a tombstone.
 func unlessDeleted(r *row.Record) *row.Record {
 	if r == nil || r.Deleted {
 		return nil
@@ -174,9 +177,10 @@ func unlessDeleted(r *row.Record) *row.Record {
 	return r
 }
 
-// advanceReplay notes that history was read up to pos. When that was the whole of a
-// view and nothing newer was published since, Publish takes over: it has the
-// same lock when it looks for whom to tell.
+// advanceReplay records that history has been read up to pos. If whole is true,
+// pos is the end of the view; the subscription then becomes live unless something
+// newer was published. No change can be missed, because Publish holds the same
+// lock while it advances shard.published and collects the live subscriptions.
 func (s *Subscription) advanceReplay(pos clock.Seq, whole bool) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -193,11 +197,10 @@ func (s *Subscription) advanceReplay(pos clock.Seq, whole bool) {
 	}
 }
 
-// resume checks the cursor that the subscriber brought and goes on behind it.
 func (r *storeRead) resume(ctx context.Context) error {
 	s := r.sub
 	from := *s.opts.From
-	start := max(from, s.known.Last) // beyond the cursor in the middle of a commit
+	start := max(from, s.known.Last) // Last is greater if only a part of a commit was received
 	if start > r.applied {
 		return errUnknownCursor
 	}
@@ -223,7 +226,8 @@ func (r *storeRead) resume(ctx context.Context) error {
 		}
 	}
 	s.snap = nil
-	if s.visible != nil && s.visible.expiredBelow == 0 { // else it goes on after another
+	// Skip this if the visible set was inherited from an earlier subscription.
+	if s.visible != nil && s.visible.expiredBelow == 0 {
 		s.visible.resumeSeq, s.visible.expiredBelow = start, r.expiredBelow
 		if r.query.Table.TTL > 0 {
 			r.recordResume(from)
@@ -239,9 +243,9 @@ func (r *storeRead) resume(ctx context.Context) error {
 	return nil
 }
 
-// commitStart returns where to go on after a cursor: at the cursor, or, when
-// the query has more to tell of the commit that the cursor is in, before that
-// commit. What history still has of the commit is told again then.
+// commitStart returns the seq after which to resume for the cursor from. That is from
+// itself, unless it is inside a commit that has more events for the query. Then it is
+// the seq before that commit, which is delivered again as far as history still has it.
 func (r *storeRead) commitStart(ctx context.Context, from clock.Seq) (start clock.Seq, err error) {
 	it := r.view.Scan(r.rows.Part, store.Range{
 		Lo: row.ChangeKey(r.user, 0), Hi: row.ChangeKey(r.user, from+1), Reverse: true,
@@ -286,8 +290,8 @@ func splitChange(it store.Iterator) (seq clock.Seq, last bool, err error) {
 	return seq, c.Last, err
 }
 
-// commitHasMoreEvents reports whether the rest of the commit after seq concerns the
-// query.
+// commitHasMoreEvents reports whether the changes after seq in the same commit
+// cause any event for the query.
 func (r *storeRead) commitHasMoreEvents(ctx context.Context, seq clock.Seq) (more bool, err error) {
 	p := r.newProgress(seq)
 	im := r.images()

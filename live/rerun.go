@@ -15,8 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// rerun keeps the result of a query by running it again. Rows that are as they
-// were keep their entries.
+// rerun maintains a result by running the whole query again. Unchanged rows reuse their entries.
 type rerun struct {
 	entries map[string]*entry
 }
@@ -28,7 +27,6 @@ const entryOverhead = 160
 // Options.RerunTimeout.
 const rerunStretch = 5
 
-// maintain implements keeper.
 func (m *rerun) maintain(
 	ctx context.Context, rr *resultRead, _ clock.Seq, _ int,
 ) ([]*entry, bool, error) {
@@ -51,17 +49,14 @@ func (m *rerun) begin(rr *resultRead) *rerunCollector {
 		now: make(map[string]*entry)}
 }
 
-// withRerunTimeout returns a context that ends after Options.RerunTimeout.
 func (h *Hub) withRerunTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return fair.WithRunTimeout(ctx, h.opts.RerunTimeout, rerunStretch*h.opts.RerunTimeout)
 }
 
-// timedOut reports whether limited, which withRerunTimeout derived from ctx, has run out of time.
 func timedOut(ctx, limited context.Context) bool {
 	return ctx.Err() == nil && errors.Is(context.Cause(limited), context.DeadlineExceeded)
 }
 
-// rerunError returns the error to report for a run that failed with err.
 func (h *Hub) rerunError(ctx, limited context.Context, err error) error {
 	if !timedOut(ctx, limited) {
 		return err
@@ -90,7 +85,8 @@ func resultTooLarge(opts *Options) error {
 		opts.ResultRows, opts.ResultBytes)
 }
 
-// sameColumns reports whether a run gave the columns that were announced.
+// sameColumns reports whether a run returned the columns that were announced to
+// the subscribers, in which duplicate names are made unique.
 func sameColumns(run, announced []result.Column) bool {
 	if equalColumns(run, announced) {
 		return true
@@ -106,7 +102,6 @@ func equalColumns(a, b []result.Column) bool {
 	})
 }
 
-// rerunCollector collects the rows of one run.
 type rerunCollector struct {
 	query       *predicate.Query
 	hub         *Hub
@@ -134,7 +129,8 @@ func (r *rerunCollector) add(row []value.Value) error {
 	return nil
 }
 
-// adopt charges for a new entry with values from the query engine, copies them, and sets its key.
+// adopt finishes a new entry whose values still belong to the query engine: it
+// charges account, copies the values and sets the key.
 func (e *entry) adopt(q *predicate.Query, account *memory.Account) error {
 	if err := account.Grow(e.size()); err != nil {
 		return err
@@ -144,7 +140,6 @@ func (e *entry) adopt(q *predicate.Query, account *memory.Account) error {
 	return nil
 }
 
-// keyValues returns the values of the columns that are marked as Key.
 func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 	for i, c := range columns {
 		if c.Key {
@@ -154,8 +149,8 @@ func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 	return key
 }
 
-// identify writes what tells a row from the others: its key, or all of it, and
-// a number where there are several alike.
+// identify sets r.id to a unique id for a row: its key, or all its values if the
+// result has no key, followed by a counter if it is a duplicate.
 func (r *rerunCollector) identify(row []value.Value) {
 	r.id = appendRowIdentity(r.id[:0], r.query, row)
 	n := len(r.id)
@@ -175,7 +170,7 @@ func appendRowIdentity(dst []byte, q *predicate.Query, row []value.Value) []byte
 	return dst
 }
 
-// appendIdentity appends an encoding that no other value has.
+// appendIdentity appends an encoding of v that differs for any two distinct values.
 func appendIdentity(dst []byte, v value.Value) []byte {
 	dst = append(dst, byte(v.Kind()))
 	dst = binary.BigEndian.AppendUint64(dst, v.Uint())

@@ -9,7 +9,6 @@ import (
 // Under a case-insensitive collation, an UPDATE can change a primary key from 'ann' to 'Ann' and
 // leave it the same key. Clients compare keys exactly, so they are sent a delete and an insert.
 
-// respellsKey reports whether an update has changed the spelling of the primary key.
 func (im *images) respellsKey(q *predicate.Query) bool {
 	return slices.ContainsFunc(q.Table.PrimaryKey, func(k int) bool {
 		return im.before[k] != im.after[k]

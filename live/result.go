@@ -21,67 +21,67 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// A change of a row is a change of a row query's result, and is told as it
-// comes. In all other queries it may change what is shown of other rows, so
-// what the subscriber has must be known: their results are kept.
+// If a query only filters and projects rows, each changed row maps directly to an
+// event. In any other query, a change can affect other rows of the result, so the
+// hub materializes the result and sends the differences.
 //
-// A result is shared by the subscriptions of one query and owner. Its versions
-// are immutable, and each subscription holds the one that it was told. When a
-// change touches a table that the query follows, Publish only notes that and
-// wakes the subscriptions. The first that is polled brings the result to the
-// present view, the others find it there, and each is told the difference
-// between the version it has and the present one. That difference is made and
-// encoded once for all who had the version before. So a slow subscriber costs
-// a version, never a queue, and what came and went in between is not told:
-// results are conflating by nature, whatever the policy.
+// All subscriptions with the same query and owner share one materializedResult. Its
+// versions are immutable, and each subscription references the last one that it received.
+// When a commit changes one of the query's tables, Publish only marks the result as
+// outdated and notifies the subscriptions. The first one to be polled updates the result
+// from the current view. Each then receives the difference between its own version and the
+// current one, which is built and encoded once for all that had the previous version.
+//
+// A slow subscriber therefore retains one version instead of a queue, and skips
+// intermediate states. In effect, these results are always conflated, whatever the policy.
 
-// version is a result at one moment. It is immutable.
+// version is an immutable state of a materialized result.
 type version struct {
 	seq     clock.Seq
 	entries []*entry
-	more    bool // rows stand behind the last entry of a window
-	rebuilt bool // from history; see result_resume.go
+	more    bool // more rows follow the last entry of a window
+	rebuilt bool // reconstructed from history; see result_resume.go
 }
 
-// entry is a row of a result. It is immutable, and shared by versions.
+// entry is a row of a materialized result. It is immutable, and shared by versions.
 type entry struct {
-	id   string        // tells it from the others of its version
+	id   string        // unique within a version
 	sort string        // sort key, in a window or an incremental result
-	row  []value.Value // projected
-	key  []value.Value // of differ.key
-	seq  clock.Seq     // of the stored row; 0 when it is not one
-	text value.Value   // of row, that its last change appended to; NULL for none
+	row  []value.Value // the projected values
+	key  []value.Value // the values of the columns in differ.key
+	seq  clock.Seq     // seq of the stored row; 0 for a computed row
+	text value.Value   // the value in row that was last appended to, or NULL
 
 	// Used only in incremental results.
 	routeKeys []value.Value // the encoded key for each route
 	repeat    int           // number of earlier entries with the same identity
 
-	sweep uint64 // the last keptResult.sweep that counted it; guarded by keptResult.turn
+	// sweep is the last run of retainedSize that counted this entry.
+	// materializedResult.updateLock guards it.
+	sweep uint64
 }
 
 func (e *entry) same(o *entry) bool { return e == o || e.id == o.id && equal(e.row, o.row) }
 
-// unlimited is a size without a bound.
 const unlimited = math.MaxInt
 
-// shown returns the entries that a subscription of size rows is shown.
 func (v *version) shown(skip, size int) []*entry {
 	from := min(skip, len(v.entries))
 	return v.entries[from : from+min(size, len(v.entries)-from)]
 }
 
-// maintainer is how the result of one kind of query is kept up to date. It is used
-// by one goroutine at a time.
+// maintainer keeps the materialized result of one kind of query up to date. It is
+// used by one goroutine at a time.
 type maintainer interface {
-	// maintain returns the entries of the result in g's view, up to most of them,
-	// and whether there are others behind. since is the seq of the view of the
-	// call before; 0 for none, and after a call that failed. The slice is not
-	// changed afterwards.
+	// maintain returns up to most entries of the result in rr's view, and whether
+	// more follow. since is the seq of the previous call's view, or 0 in the first
+	// call and after a failure. The returned slice is never modified later.
 	maintain(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 		entries []*entry, more bool, err error)
 }
 
-// materializedResult is the result of one query over the rows of one user or group.
+// materializedResult is the result of one query over one owner's rows, held in
+// memory and shared by the query's subscriptions.
 type materializedResult struct {
 	hub   *Hub
 	shard *shard
@@ -89,36 +89,38 @@ type materializedResult struct {
 	query *predicate.Query
 	user  ident.UserID
 	diff  differ
-	skip  int // entries before those that are shown
-	size  int // entries that are shown to those who did not ask for more
+	skip  int // leading entries hidden by OFFSET
+	size  int // entries that a subscriber sees before any LoadOlder
 
-	family *family // nil unless the query has bounds; set once
+	family *family // nil unless it can share updates with similar queries; set once
 
 	memory memory.Account // see memory_result.go; closed when the last subscription ends
 
-	// updateLock is held by who brings the result up to date, and guards these.
+	// updateLock is held while the result is updated, and guards the fields below.
+	// It is a channel so that waiting can be cancelled.
 	updateLock chan struct{}
 	maintainer maintainer
-	rerun      *predicate.Rerun // of the subscriber who holds turn, or of query
-	since      clock.Seq        // of the keeper
-	maxEntries int              // entries that were asked for
+	rerun      *predicate.Rerun // the query of the lock's holder; see Spec.RunOwnQuery
+	since      clock.Seq        // seq of the view that the maintainer last read
+	maxEntries int              // most entries requested in the last update
 	prev       *version
 	cur        *version
-	updatedAt  time.Time // when cur was found to be the result at pos
-	lastDiff   []*Event  // from prev to cur, nil until somebody asks
+	updatedAt  time.Time // time of the last update
+	lastDiff   []*Event  // cached events from prev to cur; nil until needed
 	sweep      uint64    // number of calls of retainedSize
 
-	hasAppends bool // see result_append.go; guarded by turn
+	hasAppends bool // text was appended to one of the tables; guarded by updateLock
 
-	// For a query over ns.@members.t; see member_tables.go. shard.mu guards members, turn the others.
+	// For a query over ns.@members.t; see member_tables.go. shard.mu guards members,
+	// and updateLock guards the others.
 	members       memberChanges
-	ownSeq        clock.Seq // of the last update
-	touchedBefore clock.Seq // touched, when the last update began
+	ownSeq        clock.Seq // the seq assigned to the last update
+	touchedBefore clock.Seq // the value of touched when the last update began
 
 	// Guarded by shard.mu.
-	pos        clock.Seq // cur is the result at it; 0 for no cur
-	touched    clock.Seq // of the last commit that changed a followed table
-	paused     bool      // it was run a moment ago
+	pos        clock.Seq // cur is the result at this seq; 0 before the first update
+	touched    clock.Seq // seq of the last commit that changed one of the tables
+	paused     bool      // within Options.RerunInterval after a whole run
 	pauseTimer *time.Timer
 }
 
@@ -152,20 +154,20 @@ func (r *materializedResult) newMaintainer() maintainer {
 	return &rerun{}
 }
 
-// entriesFor returns the entries that are needed to show size of them.
+// entriesFor returns the number of entries needed to show size rows after the OFFSET.
 func (r *materializedResult) entriesFor(size int) int { return addSaturating(r.skip, size) }
 
-// resultDelta is what a subscription is given of a result.
+// resultDelta takes one subscription to the current version of a materialized result.
 type resultDelta struct {
 	version   *version
-	pos       clock.Seq // version is the result at it
-	events    []*Event  // from what the subscription had to version
-	updatedAt time.Time // when the result was brought to pos
+	pos       clock.Seq // version is the result at this seq
+	events    []*Event  // the difference from the subscription's previous version
+	updatedAt time.Time // when the result was updated to pos
 }
 
-// deltaFor brings the result up to date and tells the difference to what a
-// subscription of size rows has, nil for nothing. most is how many rows it
-// wants to be kept from now on.
+// deltaFor updates the result if necessary, and returns the difference from base,
+// the version that s has, within the first size rows. If base is nil, there are
+// no events. most is the number of rows that s needs from now on.
 func (r *materializedResult) deltaFor(
 	ctx context.Context, s *Subscription, base *version, size, most int,
 ) (resultDelta, error) {
@@ -185,7 +187,8 @@ func (r *materializedResult) deltaFor(
 		err := r.refresh(ctx, s, max(most, r.maxEntries), first)
 		if err != nil && most < r.maxEntries && ctx.Err() == nil && !fault.Is(err, fault.QueryKilled) &&
 			!errors.Is(err, errLargeRow) {
-			// The cause may lie in the rows that another subscriber has added to the window.
+			// The error may come from rows that another subscriber added with LoadOlder,
+			// so retry without them.
 			err = r.refresh(ctx, s, most, first)
 		}
 		if err != nil {
@@ -204,9 +207,10 @@ func (r *materializedResult) deltaFor(
 	return d, err
 }
 
-// lockForUpdate takes r.turn and, if the result is outdated then, one of the subscriber's slots for
-// computing it. It does not hold the turn while it waits for the slot, or else one member's slow
-// queries would delay a result for everybody who shares it.
+// lockForUpdate acquires r.updateLock. If outdated then returns true, it also
+// acquires and returns one of the subscriber's computing slots. It releases the
+// lock while it waits for a slot; otherwise one member's slow queries would delay
+// the result for everybody who shares it. After an error, it holds neither.
 func (r *materializedResult) lockForUpdate(
 	ctx context.Context, s *Subscription, outdated func() bool,
 ) (slot fair.Slot, err error) {
@@ -234,16 +238,17 @@ func (r *materializedResult) lockForUpdate(
 	}
 }
 
-// canSkipUpdate reports whether the present version is to be told as it is: nothing
-// has happened since, or it is too early to look again.
+// canSkipUpdate reports whether the current version can be delivered as it is,
+// because no table has changed or the result is paused after a whole run.
 func (r *materializedResult) canSkipUpdate() bool {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	return r.cur != nil && (r.paused || r.touched <= r.pos)
 }
 
-// refresh makes the version of the present view, with up to most entries. The subscriber s is
-// charged for the time. Unless first is set, another view that has all published changes will do.
+// refresh computes a new version with up to most entries, and charges s for the
+// time. If first is set, it reflects the current view. Otherwise it may reuse an
+// older update of the family that includes all published changes.
 func (r *materializedResult) refresh(
 	ctx context.Context, s *Subscription, most int, first bool,
 ) error {
@@ -252,7 +257,6 @@ func (r *materializedResult) refresh(
 	})
 }
 
-// update does the work of refresh.
 func (r *materializedResult) update(
 	ctx context.Context, s *Subscription, most int, first bool, usage *cost.Usage,
 ) error {
@@ -278,11 +282,12 @@ func (r *materializedResult) update(
 	}
 	entries, more, err := r.maintainer.maintain(ctx, rr, r.since, most)
 	usage.RowsRead += rr.rowsRead
-	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead) // the others were already there
+	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead) // not the reused entries
 	if err != nil {
 		r.maintainer, r.since = r.newMaintainer(), 0
 		if m, ok := r.maintainer.(*incremental); ok && r.cur != nil && m.plan.Total == nil {
-			m.rows = r.cur.entries // for reuse, so that the next subscriber is not charged twice
+			// Let the next update reuse these entries, so that they are not charged twice.
+			m.rows = r.cur.entries
 		}
 		r.memory.Set(r.retainedSize())
 		return err
@@ -290,13 +295,12 @@ func (r *materializedResult) update(
 	r.since, r.maxEntries, r.updatedAt = rr.applied, most, r.hub.opts.Now()
 	r.setVersion(r.nextSeq(rr), entries, more)
 	r.memory.Set(r.retainedSize())
-	if endsPause { // wakeUp will find nothing left to do
+	if endsPause { // endPause will find the result up to date, and notify nobody
 		r.notifyAll()
 	}
 	return nil
 }
 
-// notifyAll makes all subscriptions poll for a new version.
 func (r *materializedResult) notifyAll() {
 	r.shard.mu.Lock()
 	wake := r.markSubscribersLocked(nil)
@@ -317,7 +321,7 @@ func (r *materializedResult) setVersion(seq clock.Seq, entries []*entry, more bo
 	r.pos = seq
 	r.keepTouchedLocked()
 	if r.ranWhole() && r.hub.opts.RerunInterval > 0 && len(r.group.subs) > 0 {
-		if r.pauseTimer != nil { // LoadOlder does not wait for the previous rest to end
+		if r.pauseTimer != nil { // LoadOlder can run the statement during a pause
 			r.pauseTimer.Stop()
 		}
 		r.paused = true
@@ -333,7 +337,8 @@ func (r *materializedResult) ranWhole() bool {
 	return r.query.Rerun != nil
 }
 
-// endPause ends the rest after a run. What happened meanwhile is told now.
+// endPause ends the pause after a whole run, and notifies the subscriptions if a
+// table has changed in the meantime.
 func (r *materializedResult) endPause() {
 	if !r.hub.beginRead() {
 		return
@@ -348,8 +353,8 @@ func (r *materializedResult) endPause() {
 	}
 }
 
-// markSubscribersLocked marks the subscriptions that follow as behind, and appends those
-// that were not.
+// markSubscribersLocked marks the subscriptions in the state liveResult as
+// outdated. It appends the newly marked ones to wake.
 func (r *materializedResult) markSubscribersLocked(wake []*Subscription) []*Subscription {
 	for _, s := range r.group.subs {
 		if s.state == liveResult && !s.resultSub.outdated {
@@ -360,7 +365,8 @@ func (r *materializedResult) markSubscribersLocked(wake []*Subscription) []*Subs
 	return wake
 }
 
-// changes returns the events from told, which was the result at toldAt, to the present version.
+// changes returns the events that turn base, the result at baseSeq, into the
+// current version, within the first size rows.
 func (r *materializedResult) changes(
 	ctx context.Context, base *version, baseSeq clock.Seq, size int,
 ) ([]*Event, error) {
@@ -397,7 +403,7 @@ func (r *materializedResult) makeEvents(
 		return nil, err
 	}
 	for i, reason := range reasons {
-		// Rows may have expired from cur before the commit that tells of it.
+		// Use r.pos, not cur.seq: rows may have expired from cur before the commit that removes them.
 		events = append(events, r.diff.event(&moves[i], r.pos, reason))
 	}
 	events[len(events)-1].Commit = true
@@ -405,35 +411,37 @@ func (r *materializedResult) makeEvents(
 	return events, nil
 }
 
-// resultRead is one look at the store on behalf of a result. It holds a view.
+// resultRead is one read of the store for a materialized result. It holds a view
+// until it is closed.
 type resultRead struct {
 	hub          *Hub
 	query        *predicate.Query
 	user         ident.UserID
 	shard        ident.ShardID
-	rows         table.Table // of query.Table
+	rows         table.Table // the stored rows of query.Table
 	view         *store.View
-	applied      clock.Seq       // what the view holds of the shard
+	applied      clock.Seq       // the view contains the shard's commits up to this seq
 	expiredBelow clock.Seq       // rows of query.Table with a lower seq have expired
-	memory       *memory.Account // of the result
-	work         workspace       // zero unless openFor has made the glance
+	memory       *memory.Account // charged for new entries
+	work         workspace       // charged for temporary memory; set only by openFor
 
-	rowsRead int64 // apart from those that the query engine reads
+	rowsRead int64 // excludes the rows that the query engine reads
 
-	rerun   *predicate.Rerun // that computes a whole re-evaluated result
-	members memberChanges    // since the previous update
+	rerun   *predicate.Rerun // runs the whole statement of a re-evaluated query
+	members memberChanges    // members that changed since the previous update
 
-	// The keeper may use an update of family that reaches needed. It then sets applied to its seq.
+	// If family is not nil, the maintainer may reuse a shared update that reaches at
+	// least the seq needed. It then sets applied to that update's seq.
 	family *family
 	needed clock.Seq
 
-	// The last argument and result of locate.
+	// The cache of locate: its last argument and result.
 	located   *dirtyKeys
 	locations []liveshare.Location
 }
 
-// openFor returns a glance that may decode rows and evaluate the query, at the cost of s. The
-// caller must close it.
+// openFor starts a read that can decode rows and evaluate the query, charging s
+// for the memory. The caller must close it.
 func (r *materializedResult) openFor(ctx context.Context, s *Subscription) (*resultRead, error) {
 	rr, err := r.open()
 	if err == nil {
@@ -464,7 +472,6 @@ func (r *materializedResult) open() (*resultRead, error) {
 	return rr, nil
 }
 
-// hasHistory reports whether history has every change after seq.
 func (rr *resultRead) hasHistory(seq clock.Seq) (bool, error) {
 	floor, err := rr.rows.HistoryFloor(rr.view, rr.user)
 	return err == nil && seq >= floor, err

@@ -20,13 +20,14 @@ import (
 //     that never appends keeps receiving whole rows, also for an edit that makes a text longer.
 //   - Its row has all other columns, because a client may identify rows by any of them.
 
-// markAppends sets move.appends where the moves from told, the result at toldAt, only append text.
-//
-// REQUIRES: the caller holds r.turn.
+// markAppends sets move.appends for the moves that only append text. base is the
+// version that they start from, the result at baseSeq.
+// The caller holds r.updateLock.
 func (r *materializedResult) markAppends(
 	ctx context.Context, moves []move, base *version, baseSeq clock.Seq,
 ) (err error) {
-	// A rebuilt text may differ from the subscriber's, as with GROUP_CONCAT without ORDER BY.
+	// A version rebuilt from history gets no appends: its text may differ from the
+	// subscriber's, as with GROUP_CONCAT without ORDER BY.
 	if r.query.Window != nil || r.diff.wholeRows || !r.diff.hasKey || base.rebuilt {
 		return nil
 	}
@@ -65,7 +66,8 @@ func (d *differ) grownColumn(m *move) int {
 	return grown
 }
 
-// setComputedAppend makes e the event of a move that markAppends has marked.
+// setComputedAppend turns e into the Append for m, a move with appends set. The
+// event's row has all the other columns.
 func (d *differ) setComputedAppend(e *Event, m *move) {
 	i, now := d.grownColumn(m), m.now.row
 	e.Append = newAppend(&d.columns[i], m.old.row[i], now[i])
@@ -73,7 +75,6 @@ func (d *differ) setComputedAppend(e *Event, m *move) {
 	e.Rows = [][]value.Value{slices.Concat(now[:i], now[i+1:])}
 }
 
-// appendedSince reports whether history has an append to a followed table after a seq.
 func (r *materializedResult) appendedSince(ctx context.Context, since clock.Seq) (bool, error) {
 	rr, err := r.open()
 	if err != nil {

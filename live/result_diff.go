@@ -10,19 +10,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// differ tells the difference between two versions of a result.
+// differ computes the difference between two versions of a materialized result.
 type differ struct {
 	columns []result.Column
-	key     []result.Column // what identifies a row; none when only all of it does
-	inKey   []bool          // of columns: told by key already
+	key     []result.Column // the columns that identify a row; empty if there is no key
+	inKey   []bool          // for each of columns, whether key includes it
 	ordered bool
-	// hasKey says that the columns hold the key, so that subscribers can find a row
-	// that has moved. Where they don't, a row that moves goes and comes.
+	// hasKey is set if columns include the whole key, so that subscribers can find a
+	// row that has moved. Otherwise a move is sent as a Delete and an Insert.
 	hasKey    bool
-	wholeRows bool // as of predicate.Query
-	// keyHidden is set if another column has the name of one in key, which is then left out.
+	wholeRows bool // predicate.Query.Whole: send whole rows, never an Append
+	// keyHidden is set if the query uses a key column's name for another value.
+	// Event.Old then has the projected row instead of the key.
 	keyHidden bool
-	foldedKey bool // a row's key may change its spelling
+	foldedKey bool // the key is case-insensitive, so its spelling can change
 }
 
 func newDiffer(q *predicate.Query) differ {
@@ -49,7 +50,6 @@ func newDiffer(q *predicate.Query) differ {
 	return d
 }
 
-// holdsKey reports whether the whole primary key is among the columns.
 func holdsKey(q *predicate.Query) bool {
 	for _, k := range q.Table.PrimaryKey {
 		name := q.Table.Columns[k].Shown()
@@ -62,19 +62,19 @@ func holdsKey(q *predicate.Query) bool {
 	return true
 }
 
-// move is one step from a version to another: the row now or old alone comes or
-// goes, both are a row that changes or moves.
+// move is one step of the difference between two versions: an insert if old is
+// nil, a delete if now is nil, and otherwise an update.
 type move struct {
 	old, now *entry
-	// at is where the row stands after the step, or where it stood when it
-	// goes; the steps before have been taken. Of an order only.
+	// at is the row's index after the step, or before it for a delete, with all
+	// earlier steps applied. It is set only for ordered results.
 	at    int
-	moved bool // a row that changes stands elsewhere now
+	moved bool // the updated row has changed its position
 	// appends is set if a computed row only gets more text; see result_append.go.
 	appends bool
 }
 
-// moves returns the steps from old to now: first what goes, then what comes.
+// moves returns the steps that turn old into now, to be applied in order.
 func (d *differ) moves(old, now []*entry) []move {
 	if d.foldedKey {
 		if rest := withoutRespelled(old, now); len(rest) < len(old) {
@@ -111,7 +111,7 @@ func (d *differ) moves(old, now []*entry) []move {
 	return append(out, come...)
 }
 
-// orderedMoves leaves as many rows as possible where they are.
+// orderedMoves returns the steps for an ordered result, moving as few rows as possible.
 func (d *differ) orderedMoves(old, now []*entry) []move {
 	var out, tail []move
 	head := 0
@@ -154,18 +154,19 @@ func (d *differ) shiftMoves(old, now []*entry, head int) []move {
 	return []move{{old: old[from], at: head + from}, {now: now[to], at: head + to}}
 }
 
-// middleMoves is orderedMoves for the part behind head rows that are in place.
+// middleMoves returns the steps for the rows between the common prefix and suffix
+// of two ordered versions. head is the length of the prefix.
 func (d *differ) middleMoves(old, now []*entry, head int) []move {
 	if len(old) == 0 && len(now) == 0 {
 		return nil
 	}
-	place := make(map[string]int, len(now)) // in now
+	place := make(map[string]int, len(now)) // each row's index in now, by id
 	for i, e := range now {
 		place[e.id] = i
 	}
 	var out []move
-	was := make([]*entry, len(now)) // in old, by the place in now
-	var list []int                  // the rows as they stand, by their place in now
+	was := make([]*entry, len(now)) // the old entry for each row of now, or nil
+	var list []int                  // the subscriber's current rows, as indexes into now
 	for i := len(old) - 1; i >= 0; i-- {
 		at, stays := place[old[i].id]
 		if !stays {
@@ -176,7 +177,7 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 	}
 	slices.Reverse(list)
 	still := unmovedRows(list, func(at int) bool { return was[at].same(now[at]) })
-	at := 0 // behind the row before
+	at := 0 // the index in list after the previously placed row
 	for i, e := range now {
 		switch {
 		case was[i] == nil:
@@ -205,10 +206,11 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 	return out
 }
 
-// unmovedRows returns the rows of a list that need not move. Rows that are as they
-// were are seldom out of order; then it is those that have changed that move.
+// unmovedRows returns the elements of list, which are the rows' new indexes in
+// their old order, that can stay in place. If the unchanged rows are still in
+// order, as is usual, they all stay and only changed rows move.
 func unmovedRows(list []int, same func(at int) bool) map[int]bool {
-	next := make([]int, len(list)) // the first unchanged row from here on
+	next := make([]int, len(list)) // the new index of the first unchanged row in list[i:]
 	after := math.MaxInt
 	for i := len(list) - 1; i >= 0; i-- {
 		if same(list[i]) {
@@ -229,10 +231,10 @@ func unmovedRows(list []int, same func(at int) bool) map[int]bool {
 	return set
 }
 
-// longestIncreasing returns a longest part of list that rises, as a set.
+// longestIncreasing returns the elements of a longest increasing subsequence of list.
 func longestIncreasing(list []int) map[int]bool {
-	before := make([]int, len(list)) // position of the one before in the best part
-	var ends []int                   // position of the least end of a part of each length
+	before := make([]int, len(list)) // index of each element's predecessor in its subsequence
+	var ends []int                   // for each length, the index of the smallest last element
 	for i, n := range list {
 		at, _ := slices.BinarySearchFunc(ends, n, func(e, n int) int { return list[e] - n })
 		before[i] = -1
@@ -254,7 +256,6 @@ func longestIncreasing(list []int) map[int]bool {
 	return set
 }
 
-// event returns what subscribers are told of a step.
 func (d *differ) event(m *move, seq clock.Seq, why MatchReason) *Event {
 	e := &Event{Seq: seq, Columns: d.columns, Reason: why, Type: Update}
 	if d.ordered {
@@ -278,8 +279,8 @@ func (d *differ) event(m *move, seq clock.Seq, why MatchReason) *Event {
 	return e
 }
 
-// setAppend makes e tell of text that was appended to a row that stays in its
-// place, and reports whether it is that.
+// setAppend turns e into an Append if m only appends text to a row that keeps its
+// position, and reports whether it did.
 func (d *differ) setAppend(e *Event, m *move) bool {
 	if d.wholeRows || !d.hasKey || m.moved {
 		return false
@@ -303,8 +304,8 @@ func (d *differ) setAppend(e *Event, m *move) bool {
 	return true
 }
 
-// setOld fills Old with the key and the columns whose value differs from now:
-// all of them when now is nil, or when there is no key to find the row by.
+// setOld sets e.Old to the key and the previous values of the columns that
+// changed. It includes all columns if now is nil or the result has no key.
 func (d *differ) setOld(e *Event, old, now *entry) {
 	if d.keyHidden {
 		e.OldColumns, e.Old = d.columns, [][]value.Value{old.row}

@@ -14,21 +14,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Two versions of a materialized result don't show whether a missing row was deleted or only
-// stopped matching. A client that shares rows between queries needs the difference, so the stored
-// rows behind a result row are looked up by their keys. The row has left if they all still exist,
-// and has entered if they all existed before.
+// Two versions of a materialized result don't show whether a missing row was deleted
+// or only stopped matching. A client that shares rows between queries needs to know,
+// so the stored rows that a result row comes from are looked up by their keys. The
+// reason is Leave if they all still exist, and Enter if they all existed before.
 //
-// A row without such keys, like that of an aggregate, has left if the history shows no deletion
-// in the query's tables.
+// For a row without such keys, like that of an aggregate, the reason is Leave if
+// history shows no deletion in the query's tables.
 
-// storedRow identifies a row of the subscribed owner.
 type storedRow struct {
 	table *ddl.Table
 	pk    []byte
 }
 
-// reasons returns the reason for each of the moves that follow the version at the seq before.
+// reasons returns the MatchReason for each move. before is the seq of the version
+// that the moves start from.
 func (r *materializedResult) reasons(ctx context.Context, moves []move, before clock.Seq) (
 	[]MatchReason, error,
 ) {
@@ -59,7 +59,7 @@ func (r *materializedResult) reasons(ctx context.Context, moves []move, before c
 	return reasons, nil
 }
 
-// storedRows returns the rows that an entry identifies by their primary keys.
+// storedRows returns the table rows that e comes from, as far as it has their primary keys.
 func (rr *resultRead) storedRows(e *entry) (rows []storedRow) {
 	if rr.query.Window != nil {
 		return []storedRow{{rr.query.Table, []byte(e.id)}}
@@ -141,7 +141,8 @@ func (rr *resultRead) keylessReason(ctx context.Context, before clock.Seq) (Matc
 	return Leave, nil
 }
 
-// mayHaveDeletions reports whether one of the owner's rows in t may have gone after a seq.
+// mayHaveDeletions reports whether one of the owner's rows in t may have been
+// deleted or have expired after a seq. It returns true when in doubt.
 func (rr *resultRead) mayHaveDeletions(ctx context.Context, t *ddl.Table, after clock.Seq) (
 	_ bool, err error,
 ) {

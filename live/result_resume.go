@@ -37,11 +37,11 @@ var errNotRebuilt = errors.New("live: the result at the cursor can't be rebuilt"
 // canRebuild reports whether history alone determines what the subscriber had at a cursor.
 func (rs *resultSubscriber) canRebuild() bool {
 	q := rs.result.query
-	// The clients that need whole rows apply a part of a commit, which no cursor describes.
+	// Clients that set Query.Whole apply partial commits, so their cursor may not describe their rows.
 	if q.Whole || slices.ContainsFunc(q.Follows(), hasTTL) {
 		return false
 	}
-	// A cursor does not say how far LoadOlder had extended a window.
+	// Windows are excluded, because a cursor does not record how far LoadOlder had extended them.
 	plan := incrementalPlan(q)
 	return plan != nil && rs.runOverlaid != nil && rs.result.diff.hasKey && plan.Total == nil &&
 		plan.Routes > 0 && !plan.Windowed && len(q.Rerun.Reads) == 0 && !readsMembers(q)
@@ -66,7 +66,6 @@ func (rs *resultSubscriber) versionAt(
 	return past, err
 }
 
-// rebuild does the work of versionAt.
 func (rs *resultSubscriber) rebuild(
 	ctx context.Context, s *Subscription, cursor clock.Seq,
 ) (*version, error) {
@@ -83,13 +82,13 @@ func (rs *resultSubscriber) rebuild(
 	if errors.Is(err, errLargeRow) {
 		return nil, err
 	} else if err != nil {
-		// The past rows may exceed a limit or fail in an expression, where the current ones don't.
+		// The past rows may exceed a limit or fail in an expression although the
+		// current ones don't. Fall back to a new snapshot instead of failing.
 		return nil, ctx.Err()
 	}
 	return &version{seq: cursor, entries: entries, rebuilt: true}, nil
 }
 
-// rerunAt returns the entries of a re-evaluated query as of a cursor.
 func (rs *resultSubscriber) rerunAt(
 	ctx context.Context, rr *resultRead, cursor clock.Seq,
 ) ([]*entry, error) {
@@ -106,14 +105,14 @@ func (rs *resultSubscriber) rerunAt(
 	}
 	entries, _, err := past.maintainRows(ctx, rr, 0, rs.result.entriesFor(rs.size))
 	for i := 1; rr.query.Rerun.Ordered && i < len(past.rows); i++ {
-		if past.rows[i-1].sort == past.rows[i].sort { // their order depends on earlier updates
+		if past.rows[i-1].sort == past.rows[i].sort { // the subscriber's order of ties is unknown
 			return nil, errNotRebuilt
 		}
 	}
 	return entries, err
 }
 
-// overlayAt returns the writes that would take the followed tables back to a cursor.
+// overlayAt returns the writes that would take the query's tables back to a cursor.
 func (rr *resultRead) overlayAt(ctx context.Context, cursor clock.Seq) (*writeset.Set, error) {
 	overlay := new(writeset.Set)
 	for _, t := range rr.query.Follows() {
@@ -134,7 +133,8 @@ func (rr *resultRead) overlayAt(ctx context.Context, cursor clock.Seq) (*writese
 	return overlay, rr.memory.Grow(int64(overlay.Bytes()))
 }
 
-// setPastRow makes w an update to rec, in the current schema. Queries read Expect as its _seq.
+// setPastRow makes w an update that restores rec, encoded in the current schema.
+// It sets w.Expect to rec's seq, which queries read as _seq.
 func (rr *resultRead) setPastRow(w *writeset.Write, rec row.Record) error {
 	t := w.Table
 	decoded, err := decodeRow(nil, rr.hub.opts.Source, t, rr.user, rec)
@@ -188,9 +188,10 @@ func (rr *resultRead) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq
 	return past, changes.Err()
 }
 
-// predatesSchema reports whether a cursor may describe the rows of an earlier definition of t.
-// Subscriptions to that one may continue for alterTime, which is harmless if it had the same name
-// and columns, as after CREATE INDEX or GRANT.
+// predatesSchema reports whether a cursor may describe the rows of an earlier
+// definition of t. Subscriptions to an earlier definition can last for up to
+// maxAlterDelay after the change. That is harmless if the table's name and
+// columns stayed the same, as after CREATE INDEX or GRANT.
 func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
 	versions := t.Versions()
 	for i, v := range versions[1:] {
@@ -205,8 +206,8 @@ func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
 	return cursor < clock.SeqAt(t.Changed)
 }
 
-// historySince opens a followed table, or returns why its history doesn't lead from a cursor to the
-// current rows.
+// historySince opens one of the query's tables. It returns a ResyncReason if the
+// table's history can't be replayed from cursor, and otherwise "".
 func (rr *resultRead) historySince(
 	t *ddl.Table, cursor clock.Seq,
 ) (table.Table, ResyncReason, error) {

@@ -15,36 +15,39 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// resultSubscriber is what a subscription to a kept result has beside others. Such a one is
-// resuming, loading, waiting or following, never live or lagging.
+// resultSubscriber is the additional state of a subscription to a materialized
+// result. Such a subscription is never in the states live or lagging; after its
+// snapshot it is in liveResult.
 type resultSubscriber struct {
-	result *materializedResult // set before the subscription is seen by others
-	// ownRerun is nil unless Spec.RunOwnQuery is set.
+	result *materializedResult // set once, by shard.add
+	// ownRerun is the subscriber's own Query.Rerun if Spec.RunOwnQuery is set, and otherwise nil.
 	ownRerun *predicate.Rerun
 
-	runOverlaid overlaidRun // see Spec
+	runOverlaid overlaidRun // Spec.RunOverlaid
 
-	// Of the goroutine that polls.
-	version  *version // what the subscriber has, or is being given
-	rowsSent int      // rows of told that it was given, while it is loading
-	batchNum int      // of the next batch
-	// nameBytes is the size of the column names in the last events, whose encodings repeat them and
-	// stay with the result. Its account covers only their values.
+	// Only the polling goroutine uses these fields.
+	version  *version // the version that the subscriber has, or is loading
+	rowsSent int      // rows of version delivered so far, while loading
+	batchNum int      // number of the next batch
+	// nameBytes is the size of the column names in the latest events. Their cached
+	// encodings repeat the names, but the result's account covers only the values,
+	// so the subscription is charged for them.
 	nameBytes int
 
 	// Guarded by shard.mu.
-	pos           clock.Seq // told is the result at it
-	sharedVersion *version  // told, for Trace
-	updatedAt     time.Time // when the result was brought to seen
+	pos           clock.Seq // version is the result at this seq
+	sharedVersion *version  // a copy of version that other goroutines may read
+	updatedAt     time.Time // when the result was updated to sharedVersion
 	log           evaluationLog
-	outdated      bool // there is something newer
-	size          int  // rows of a window that it is shown
-	olderWanted   int  // rows that it asked for beyond
+	outdated      bool // the result may have changed, so Poll must check it
+	size          int  // rows of the window that the subscriber sees
+	olderWanted   int  // rows requested by LoadOlder and not yet delivered
 
-	roleChanged bool // since the last page of the snapshot
+	roleChanged bool // the member's role changed since the last snapshot page
 }
 
-// fillOutput does one piece of work when there is nothing left to hand out.
+// fillOutput adds messages to s.out if it is empty and work is pending: it
+// resumes from a cursor, loads a page, or delivers the result's changes.
 func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
 	now := s.state
@@ -55,7 +58,7 @@ func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) err
 		s.emitEndLocked()
 	case now == liveResult && len(s.out) == 0:
 		due = rs.outdated || rs.olderWanted > 0
-		rs.outdated = false // what comes from here on is in a later view
+		rs.outdated = false // a change from now on sets it again
 	}
 	s.shard.mu.Unlock()
 	if !due || len(s.out) > 0 || !s.hub.beginRead() {
@@ -79,8 +82,8 @@ func (rs *resultSubscriber) work(ctx context.Context, s *Subscription, now state
 	return rs.emitChanges(ctx, s)
 }
 
-// emitChanges tells the difference to the present version, and the rows behind a
-// window that were asked for.
+// emitChanges emits the difference between the subscriber's version and the
+// current one, and then any rows that LoadOlder has requested.
 func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
 	size, older := rs.size, rs.olderWanted
@@ -111,8 +114,8 @@ func extendedSize(size, by int) int {
 	return size + by
 }
 
-// emitOlderRows tells the rows that stand behind a window, which are followed from now
-// on.
+// emitOlderRows emits a Batch of up to older rows that follow the subscriber's
+// window of size rows, and extends the window to include them.
 func (rs *resultSubscriber) emitOlderRows(s *Subscription, d resultDelta, size, older int) {
 	rows := d.version.shown(rs.result.skip, size+older)
 	beyond := len(d.version.shown(rs.result.skip, unlimited)) > len(rows) || d.version.more
@@ -127,7 +130,8 @@ func (rs *resultSubscriber) emitOlderRows(s *Subscription, d resultDelta, size, 
 	rs.size, rs.olderWanted = size+older, rs.olderWanted-older
 }
 
-// load hands out a page of the version that was found first.
+// load emits the next page of the snapshot. All pages come from the version that
+// was current at the first.
 func (rs *resultSubscriber) load(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
 	size, pos, roleChanged := rs.size, rs.pos, rs.roleChanged
@@ -164,8 +168,8 @@ func (rs *resultSubscriber) load(ctx context.Context, s *Subscription) error {
 	return nil
 }
 
-// setState moves on to another state, unless the subscription has ended. again
-// says that its work was not done.
+// setState sets the subscription's state and advances its position to pos, unless it has
+// ended. If again is true, the next Poll checks the result even if no new change is reported.
 func (rs *resultSubscriber) setState(s *Subscription, next state, pos clock.Seq, again bool) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -193,7 +197,8 @@ func (rs *resultSubscriber) resume(ctx context.Context, s *Subscription) error {
 	from := *s.opts.From
 	why := CursorUnknown
 	ok, err := s.allowsCursor(from)
-	if ok { // otherwise an error of the filter could quote a past row
+	// Read history only if access is allowed, because an error of the filter could quote a past row.
+	if ok {
 		why, err = rs.result.resyncReason(ctx, s, from, d.pos)
 	}
 	if err != nil {
@@ -224,12 +229,12 @@ func (rs *resultSubscriber) resume(ctx context.Context, s *Subscription) error {
 	return nil
 }
 
-// maxAlterDelay is how long a change of a schema may take, so that nobody follows
-// the former one any more.
+// maxAlterDelay is the longest expected time from a schema change until all
+// subscriptions to the previous schema have ended.
 const maxAlterDelay = time.Minute
 
-// resyncReason returns why the result at a cursor may differ from that at pos, ""
-// when it does not.
+// resyncReason returns "" if the result is certainly the same at cursor and at
+// pos. Otherwise it returns the reason to give in a Resync.
 func (r *materializedResult) resyncReason(
 	ctx context.Context, s *Subscription, cursor, pos clock.Seq,
 ) (why ResyncReason, err error) {
@@ -261,15 +266,15 @@ func (r *materializedResult) resyncReason(
 	return why, err
 }
 
-// resyncReason looks for a change of a table after lo, up to hi, that concerns the
-// query.
+// resyncReason returns "" if no change to t in (lo, hi] can have affected the
+// result. Otherwise it returns the reason to give in a Resync.
 func (rr *resultRead) resyncReason(
 	ctx context.Context, t *ddl.Table, rows table.Table, lo, hi clock.Seq,
 ) (why ResyncReason, err error) {
 	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || lo < floor {
 		return HistoryTrimmed, err
 	}
-	if t.TTL > 0 { // what has expired since is not told by changes
+	if t.TTL > 0 { // history doesn't show which rows have expired since
 		return StateNotKept, nil
 	}
 	changes := rows.Changes(ctx, rr.view, rr.user, lo)
@@ -289,7 +294,8 @@ func (rr *resultRead) resyncReason(
 
 // concerns reports whether the current change of t's history may have changed the result.
 func (rr *resultRead) concerns(changes *table.Changes, t *ddl.Table, im *images) (bool, error) {
-	// Any change makes a query pick up the changes to the SHARED tables that it reads.
+	// Without an incremental plan, any change may matter. So may any change if the
+	// query reads SHARED tables, since the update also picks up their changes.
 	if r := rr.query.Rerun; r != nil && (r.Incremental == nil || len(r.Reads) > 0) {
 		return true, nil
 	}
@@ -310,7 +316,6 @@ func (rr *resultRead) concerns(changes *table.Changes, t *ddl.Table, im *images)
 	return matches(rr.query, im.new, im.after)
 }
 
-// progress is Subscription.Progress.
 func (rs *resultSubscriber) progress(s *Subscription) (Progress, bool) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -322,7 +327,7 @@ func (rs *resultSubscriber) progress(s *Subscription) (Progress, bool) {
 	return Progress{Seq: seq}, true
 }
 
-// idleLocked reports whether there is nothing to be told.
+// idleLocked reports whether the subscriber is up to date, with no messages pending.
 func (rs *resultSubscriber) idleLocked(s *Subscription) bool {
 	return s.state == liveResult && len(s.out) == 0 && !rs.outdated && rs.olderWanted == 0 &&
 		rs.result.touched <= rs.pos

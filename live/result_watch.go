@@ -12,8 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// watch gives a new group the kept result that its query has, unless it is one
-// of rows. The caller holds sh.mu.
+// watch creates the materialized result of a new query group, if its query needs
+// one, and registers it for changes to the query's tables. The caller holds sh.mu.
 func (sh *shard) watch(h *Hub, g *queryGroup) {
 	if g.query.Kind() == predicate.Rows {
 		return
@@ -26,8 +26,8 @@ func (sh *shard) watch(h *Hub, g *queryGroup) {
 	}
 }
 
-// unwatch lets go of the kept result of a group that is gone. The caller holds
-// sh.mu.
+// unwatch releases the materialized result of a deleted query group, if it has
+// one. The caller holds sh.mu.
 func (sh *shard) unwatch(g *queryGroup) {
 	if g.result == nil {
 		return
@@ -47,8 +47,8 @@ func (sh *shard) unwatch(g *queryGroup) {
 	}
 }
 
-// markOutdated notes that kept results are to be looked at again, and appends whom to
-// wake for it.
+// markOutdated marks the materialized results that depend on the changed tables
+// as outdated, and appends the subscriptions to notify to wake.
 func (sh *shard) markOutdated(
 	applied clock.Seq, changes []Change, wake []*Subscription,
 ) []*Subscription {
@@ -71,7 +71,8 @@ func (sh *shard) markOutdated(
 	return wake
 }
 
-// tables returns what the subscription follows, nothing when it has ended.
+// tables returns the tables whose changes affect the subscription, or nil if it
+// has not joined a query group.
 func (s *Subscription) tables() []*ddl.Table {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -81,7 +82,6 @@ func (s *Subscription) tables() []*ddl.Table {
 	return s.group.query.Follows()
 }
 
-// watchesTable reports whether changes of a table concern s.
 func (s *Subscription) watchesTable(t ident.TableID) bool {
 	if s.table == t || s.resultSub == nil {
 		return s.table == t
@@ -103,7 +103,7 @@ func isCompiled(q *predicate.Query) bool {
 	return q.Match != nil && (q.Project != nil || q.Groups != nil)
 }
 
-// validIncremental reports whether r.Incremental is complete. A followed table without a source,
+// validIncremental reports whether r.Incremental is complete. A table without a source,
 // for example, would have its changes ignored.
 func validIncremental(r *predicate.Rerun) bool {
 	plan := r.Incremental
@@ -122,7 +122,8 @@ func validIncremental(r *predicate.Rerun) bool {
 	return plan.Run != nil && plan.Routes >= 0 && plan.Offset >= 0 && plan.Limit >= 0
 }
 
-// checkMaterialized checks what is asked of a query whose result is kept.
+// checkMaterialized validates the options and tables of a query whose result is
+// materialized. It accepts all other queries.
 func (h *Hub) checkMaterialized(spec *Spec) error {
 	q := spec.Query
 	if q.Kind() == predicate.Rows {
@@ -175,7 +176,6 @@ func (h *Hub) Cost(q *predicate.Query) string {
 	return "filtering and projecting the row, once for all subscribers to the same query"
 }
 
-// rerunCost is Cost for a re-evaluated query.
 func (h *Hub) rerunCost(q *predicate.Query) string {
 	whole := fmt.Sprintf("a run of the statement, at most once every %s", h.opts.RerunInterval)
 	plan := q.Rerun.Incremental
@@ -189,7 +189,7 @@ func (h *Hub) rerunCost(q *predicate.Query) string {
 	if newIncremental(q, &h.opts).discard > 0 {
 		return fmt.Sprintf("%s, because OFFSET exceeds %d%s", whole, h.opts.WindowRows, irrelevant)
 	}
-	var causes []string // of a whole run
+	var causes []string // conditions under which the whole statement runs
 	for _, t := range q.Follows() {
 		if slices.ContainsFunc(plan.Sources, func(s predicate.Source) bool {
 			return s.Table == t.ID && s.Route < 0

@@ -8,29 +8,29 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// shard indexes the subscriptions to rows of one shard by table and user, and
-// guards all of their state that committers touch. Work under mu is a few
-// pointers per subscription: no decoding, I/O or callbacks.
+// shard indexes the subscriptions to one shard's rows by table and user. mu
+// guards the other fields, and all subscription state that Publish uses. No
+// decoding, I/O or callbacks happen under mu.
 type shard struct {
 	id ident.ShardID
 
 	mu     sync.Mutex
 	feeds  map[feedKey]*feed
-	groups map[groupKey]*queryGroup // of all feeds: most have one
-	// watched are the kept results by the feeds that they follow.
+	groups map[groupKey]*queryGroup // one map for all feeds, because most have one group
+	// watched lists, for each feed, the materialized results that depend on it.
 	watched map[feedKey][]*materializedResult
 	// families link the results whose queries differ only in their bounds.
 	families map[groupKey]*family
-	// published is the newest applied seq that Publish was told of: whoever
-	// reads a view at or above it has missed nothing so far.
+	// published is the highest applied seq passed to Publish. A subscription that
+	// has read history up to it has missed nothing, and can become live.
 	published clock.Seq
-	// expired are the latest rows of streams that had expired, of all that went after born,
-	// the seq of the first view that was read here.
+	// expired has the most recently removed rows of STREAM tables; see
+	// stream_expired.go. It covers only removals after firstViewSeq, the seq of the
+	// first view that a subscription read on this node.
 	expired      expiredList
 	firstViewSeq clock.Seq
 	starts       startList
-	// queuedSeq is the seq up to which events are in the queues of subscriptions
-	// that are live.
+	// queuedSeq is the seq up to which Publish has added events to the queues of live subscriptions.
 	queuedSeq clock.Seq
 }
 
@@ -39,41 +39,42 @@ type feedKey struct {
 	user  ident.UserID
 }
 
-// feed is what happens to one user's rows of one table.
+// feed holds the query groups that subscribe to one owner's rows of one table.
 type feed struct {
-	groups  int                      // how many there are
-	scanned []*queryGroup            // those that look at every change
-	byValue map[indexKey]*valueIndex // the others
-	job     *feedJob                 // of the Publish that is collecting changes
+	groups  int                      // number of query groups
+	scanned []*queryGroup            // groups that evaluate every change
+	byValue map[indexKey]*valueIndex // groups that are found by an equality filter
+	job     *feedJob                 // set only while collectJobs runs
 }
 
 type groupKey struct {
 	feed    feedKey
 	text    string
 	version ident.SchemaVersion
-	whole   bool // as of predicate.Query
+	whole   bool // predicate.Query.Whole: send whole rows, never an Append
 }
 
-// queryGroup is the subscriptions of one distinct query: they share its events.
+// queryGroup is the set of subscriptions with the same query and feed. They share
+// its events. It is unrelated to groups of users and to GROUP BY.
 type queryGroup struct {
 	key          groupKey
-	scanIndex    int // in feed.scanned, of one that is there
+	scanIndex    int // index in feed.scanned, if the group is in it
 	query        *predicate.Query
-	subs         []*Subscription // those in state live first
-	live         int             // of subs in state live
+	subs         []*Subscription // the live subscriptions come first
+	live         int             // number of live subscriptions
 	backlog      backlog
-	result       *materializedResult // nil for a query of rows
-	needsRowKeys bool                // somebody has left rows out, which events are to name
+	result       *materializedResult // nil if the query only filters and projects
+	needsRowKeys bool                // a subscriber uses LastRows, so events need Event.id
 }
 
-// makeLive makes s one that Publish tells.
+// makeLive puts s in the state live, so that Publish queues events for it.
 func (g *queryGroup) makeLive(s *Subscription) {
 	s.state, s.queuePos = live, g.backlog.enter()
 	g.swap(s.slot, g.live)
 	g.live++
 }
 
-// leaveLive lets go what waits for s, which is live and gets another state.
+// leaveLive drops the queue of the live subscription s. The caller sets its next state.
 func (g *queryGroup) leaveLive(s *Subscription) {
 	s.budget.Add(int(s.queuePos.bytes - g.backlog.tail.bytes))
 	g.backlog.move(s.queuePos, nil)
@@ -94,7 +95,6 @@ func newShard(id ident.ShardID) *shard {
 	}
 }
 
-// add puts s into the group of its query, unless s has ended meanwhile.
 func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -123,8 +123,9 @@ func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 	g.subs = append(g.subs, s)
 }
 
-// removeLocked takes s, which has ended, out of its group, and the group away
-// with its last one. It returns who pays for the group's result from now on, if anybody.
+// removeLocked removes the ended subscription s from its query group, and deletes
+// the group if it is then empty. If a materialized result remains, it returns the
+// subscription that now pays for its memory.
 func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	g := s.group
 	if g == nil || s.slot < 0 {
@@ -136,7 +137,7 @@ func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	g.subs = g.subs[:last]
 	s.slot = -1
 	if last > 0 {
-		if g.result != nil { // s may have been the one who paid
+		if g.result != nil { // s may have been paying for the result
 			heir = g.subs[0]
 			g.result.memory.Transfer(heir.payer)
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// maxSharedEvents bounds the search when each query projects a change differently.
+// maxSharedEvents limits the events cached for one change. The cache is searched
+// linearly, which would be slow if every query projected the change differently.
 const maxSharedEvents = 8
 
 // sharedEvents holds the events of one change, so that queries that differ only in their filter,
@@ -25,7 +26,7 @@ type sharedEvents struct {
 
 type sharedEvent struct {
 	from  projectedChange
-	event *Event // nil if nothing visible has changed
+	event *Event // nil if no projected column has changed
 }
 
 // projectedChange is a change as one query sees it.
@@ -52,7 +53,8 @@ func (s *sharedEvents) eventFor(p projectedChange, im *images) *Event {
 	return e
 }
 
-// equal compares everything that newEvent reads. Whole also selects the encoding.
+// equal reports whether newEvent would build the same event for both changes. It
+// also compares Query.Whole, which affects the event's encoding.
 func (p *projectedChange) equal(other *projectedChange) bool {
 	a, b := p.query, other.query
 	return p.was == other.was && p.is == other.is && a.Whole == b.Whole &&

@@ -11,25 +11,25 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// snapshot is how far the reading of a snapshot has come. Each page is read
-// from a view of its own, so that a slow subscriber holds none: a row that was
-// changed after seq is read as it was at seq, from the versions that history
-// keeps.
+// snapshot is the progress of loading a subscription's initial rows. Each page is
+// read from a new view, so that a slow subscriber holds none. A row that changed
+// after seq is read from history, as it was at seq.
 type snapshot struct {
-	seq      clock.Seq // what the snapshot shows; 0 until the first page
-	num      int       // of the next batch
+	seq      clock.Seq // all pages show the state at this seq; 0 before the first
+	num      int       // number of the next batch
 	next     []byte    // the first primary key of the next page; nil for the start
-	fullScan bool      // the query's index has too many keys to sort, so the table is scanned
+	fullScan bool      // scan the table, because the index has too many keys to sort
 
 	choice pageChoice
 
-	// With LastRows a walk down the keys first finds where the rows begin.
+	// With LastRows, a backward scan first finds the key at which the snapshot
+	// starts. seeking is true until it has.
 	seeking bool
-	noRows  bool   // none are shown: the last one only tells where others begin
-	left    int    // rows that are still to be found
-	below   []byte // the walk goes on below this key; nil for the end
+	noRows  bool   // LastRows is 0: only the end of the existing rows is needed
+	left    int    // rows that the backward scan has yet to find
+	below   []byte // the backward scan continues below this key; nil at first
 
-	rows  [][]value.Value // of a page that has looked at enough for one Poll
+	rows  [][]value.Value // a partial page, carried over to the next Poll
 	bytes int
 }
 
@@ -41,8 +41,8 @@ func newSnapshot(lastRows *int) *snapshot {
 	return snap
 }
 
-// load reads a piece of the snapshot: a page, or less when ScanRows is reached.
-// When it fails, or ctx ends, the piece is read again.
+// load reads the next page of the snapshot, or part of it if ScanRows is reached.
+// If it fails or ctx ends, the next call reads the same rows again.
 func (r *storeRead) load(ctx context.Context) error {
 	snap := r.sub.snap
 	visible := r.sub.visible
@@ -53,7 +53,7 @@ func (r *storeRead) load(ctx context.Context) error {
 		}
 	}
 	if visible != nil {
-		r.expiredBelow = visible.expiredBelow // of all pages
+		r.expiredBelow = visible.expiredBelow // all pages use the same expiry cutoff
 	}
 	if err := r.checkHistory(snap.seq); err != nil {
 		return err
@@ -66,7 +66,8 @@ func (r *storeRead) load(ctx context.Context) error {
 	return r.readPage(ctx)
 }
 
-// seekLastRows walks down until it has found the first of the last rows.
+// seekLastRows scans backward for the first of the last LastRows matching rows.
+// If it reaches ScanRows first, the next call continues the scan.
 func (r *storeRead) seekLastRows(ctx context.Context) error {
 	snap := r.sub.snap
 	left, below := snap.left, snap.below
@@ -101,7 +102,8 @@ func (r *storeRead) seekLastRows(ctx context.Context) error {
 	return nil
 }
 
-// readPage reads rows upwards until a batch is full.
+// readPage reads rows in key order, and emits a batch once it is full or the rows
+// end. A partial page is saved for the next Poll.
 func (r *storeRead) readPage(ctx context.Context) error {
 	snap, opts := r.sub.snap, &r.sub.hub.opts
 	p := *snap
@@ -131,7 +133,7 @@ func (r *storeRead) readPage(ctx context.Context) error {
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
 	p.next, p.fullScan, p.choice = next, snap.fullScan, snap.choice
-	// A page that the subscriber has no memory to keep is delivered as it is.
+	// Deliver a partial page at once if there is no memory to save it.
 	if next != nil && !full && r.sub.canRetainPage(p.bytes) {
 		*snap = p
 		return nil
@@ -140,8 +142,8 @@ func (r *storeRead) readPage(ctx context.Context) error {
 	return nil
 }
 
-// emitBatch tells the rows of p as a batch, and waits for the subscriber to ask
-// for the next one unless it was the last.
+// emitBatch adds the rows of p to the output as a Batch. After the last batch,
+// the subscription replays history; after any other, it waits for NextBatch.
 func (r *storeRead) emitBatch(p snapshot, last bool) {
 	s := r.sub
 	b := Batch{Rows: p.rows, Num: p.num, HasMore: !last, Status: LoadingBatch}
@@ -162,13 +164,13 @@ func (r *storeRead) emitBatch(p snapshot, last bool) {
 	s.setState(waiting, 0)
 }
 
-// rowVisitor receives a row with its decoded values, and reports whether it wants more.
+// rowVisitor receives a row with its decoded values, and returns false to stop the scan.
 type rowVisitor func(pk []byte, rec *row.Record, vals []value.Value) (bool, error)
 
-// walk gives visit the matching rows of a span as they were at the snapshot's
-// seq, until visit wants no more, ScanRows are read or the span ends. It
-// returns the bound at which a walk in the same direction goes on, nil at the
-// span's end. wanted is the number of rows that visit is looking for.
+// walk calls visit for the matching rows of a span, as they were at the snapshot's
+// seq. It stops when visit returns false, ScanRows rows have been read, or the span
+// ends. It returns the bound at which to continue in the same direction, or nil at
+// the end of the span. wanted is the number of rows that visit needs.
 func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 	visit rowVisitor) (next []byte, err error) {
 	rows, rest, err := r.openSpan(ctx, span, wanted)
@@ -209,7 +211,6 @@ func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 	return boundAfter(rest, span.Reverse), nil
 }
 
-// boundAfter returns the bound at which a walk continues after a key.
 func boundAfter(pk []byte, reverse bool) []byte {
 	if reverse {
 		return bytes.Clone(pk)
@@ -217,7 +218,8 @@ func boundAfter(pk []byte, reverse bool) []byte {
 	return append(bytes.Clone(pk), 0)
 }
 
-// visitMatch calls visit if the new row of im matches.
+// visitMatch calls visit if the new row of im matches the query, and reports
+// whether to continue the scan.
 func (r *storeRead) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
 	if err := im.load(r.query.Table); err != nil {
 		return false, err
@@ -229,10 +231,10 @@ func (r *storeRead) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, e
 	return visit(pk, im.new, im.after)
 }
 
-// asOf returns the version of a row that was current at seq, and whether there
-// was one that is not deleted. rec is the present one.
+// asOf returns the version of a row that was current at seq, given its current
+// version rec. found is false if the row did not exist at seq.
 //
-// REQUIRES: covers(seq).
+// REQUIRES: checkHistory(seq) has succeeded.
 func (r *storeRead) asOf(seq clock.Seq, pk []byte, rec row.Record) (
 	_ row.Record, found bool, err error) {
 	rec, found, err = r.rows.AsOf(r.view, r.user, pk, rec, seq)

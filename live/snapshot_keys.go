@@ -12,13 +12,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// An index has the rows of the view, while a page of a snapshot shows an earlier seq, in the order
-// of the primary key. A row that matched then is either in the index still, or has changed since.
-// So a page collects the keys of both kinds, sorts them, and reads their rows.
+// A secondary index describes the rows of the current view, while a snapshot page
+// must show an earlier seq, in primary key order. A row that matched at that seq
+// is either still in the index or has changed since. So a page collects the keys
+// from both the index and history, sorts them, and reads their rows.
 
-// openSpan returns the records that a walk over a span of primary keys has to look at. If they end
-// before the span does, rest is the last key that they cover. wanted is the number of matching rows
-// that the caller is looking for.
+// openSpan returns an iterator over the records in a span of primary keys that may have
+// matched at the snapshot's seq. If it covers only a part of the span, rest is the last
+// key that it covers. wanted is the number of matching rows that the caller needs.
 func (r *storeRead) openSpan(ctx context.Context, span table.Span, wanted int) (
 	rows rowIterator, rest []byte, err error,
 ) {
@@ -48,12 +49,12 @@ func (r *storeRead) openSpan(ctx context.Context, span table.Span, wanted int) (
 	return r.rows.Scan(ctx, r.view, r.user, span), nil, nil
 }
 
-// inKeyOrder reports whether a snapshot's path finds its rows in the order of the primary key.
 func inKeyOrder(path *predicate.Path) bool {
 	return path.Branches == nil && (path.Index == nil || path.KeyPrefix != nil || path.Prefixes != nil)
 }
 
-// clipPath restricts such a path to a span of primary keys. An index may also find the key span.Hi.
+// clipPath restricts a path in primary key order to a span of primary keys. A
+// path through an index may also return the key span.Hi.
 func clipPath(path *predicate.Path, span table.Span) *predicate.Path {
 	clipped := &predicate.Path{Index: path.Index, Prefixes: path.Prefixes, Reverse: span.Reverse}
 	prefixes := path.Prefixes
@@ -70,7 +71,6 @@ func clipPath(path *predicate.Path, span table.Span) *predicate.Path {
 	return clipped
 }
 
-// clipSpans returns the parts of spans that are within another.
 func clipSpans(spans []table.Span, within table.Span) (clipped []table.Span) {
 	for _, s := range spans {
 		if bytes.Compare(s.Lo, within.Lo) < 0 {
@@ -90,13 +90,14 @@ func clipSpans(spans []table.Span, within table.Span) (clipped []table.Span) {
 type keyList struct {
 	ownerRows
 	span    table.Span
-	most    int // entries or changes to read
+	most    int // maximum number of index entries or changes to read
 	list    [][]byte
 	last    []byte // the list ends with this key; nil if it covers the span
 	tooMany bool
 }
 
-// minPageKeys keeps the pages from being tiny when a filter rejects most of an index's rows.
+// minPageKeys is the minimum number of index keys collected for a page. It avoids
+// tiny reads when the filter rejects most of the index's rows.
 const minPageKeys = 64
 
 func (k *keyList) add(pk []byte) {
@@ -107,7 +108,8 @@ func (k *keyList) add(pk []byte) {
 	}
 }
 
-// addFound adds the keys of a path through an index, or of a path's branches.
+// addFound adds the primary keys that a path finds through its index or its
+// branches. It sets tooMany if there are more than k.most.
 func (k *keyList) addFound(ctx context.Context, path *predicate.Path, wanted int) error {
 	if path.Branches == nil {
 		return k.addKeys(ctx, path, wanted)
@@ -124,7 +126,9 @@ func (k *keyList) addFound(ctx context.Context, path *predicate.Path, wanted int
 func (k *keyList) addKeys(ctx context.Context, path *predicate.Path, wanted int) error {
 	most, enough := k.most, math.MaxInt
 	if inKeyOrder(path) {
-		if path = clipPath(path, k.span); path.Index != nil { // never a branch, so it can stop early
+		// An index in primary key order is never a branch of an OR, so the scan can
+		// stop once it has enough keys.
+		if path = clipPath(path, k.span); path.Index != nil {
 			most, enough = math.MaxInt, min(max(wanted+1, minPageKeys), k.most)
 		}
 	}
@@ -152,8 +156,8 @@ func (k *keyList) addChanged(ctx context.Context, r *storeRead) error {
 	return changes.Close()
 }
 
-// open returns the records of the keys. If all come from the index, their cold rows can be read
-// ahead.
+// open returns an iterator over the records of the collected keys, in the span's order.
+// indexed means that all keys came from the index, so their cold rows can be prefetched.
 func (k *keyList) open(ctx context.Context, indexed bool, wanted int) rowIterator {
 	slices.SortFunc(k.list, bytes.Compare)
 	keys := slices.CompactFunc(k.list, bytes.Equal)
@@ -166,7 +170,8 @@ func (k *keyList) open(ctx context.Context, indexed bool, wanted int) rowIterato
 	return &foundRows{ctx: ctx, finder: k.rows.Finder(k.view, k.user), keys: keys}
 }
 
-// foundRows walks the records of keys that may be deleted or missing.
+// foundRows iterates over the records of a list of keys, and skips keys without a
+// record. The records may be tombstones.
 type foundRows struct {
 	ctx    context.Context
 	finder table.Finder
@@ -191,5 +196,5 @@ func (f *foundRows) PK() []byte { return f.pk }
 // Record returns the current record.
 func (f *foundRows) Record() row.Record { return f.rec }
 
-// Close returns the error that ended the walk, if any.
+// Close returns the error that ended the iteration, if any.
 func (f *foundRows) Close() error { return errors.Join(f.err, f.finder.Close()) }

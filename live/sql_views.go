@@ -9,7 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// EndChangedViews is like [Hub.EndChanged] for the views that subscriptions read.
+// EndChangedViews calls now for the SQL views that each subscription reads, and ends
+// the subscription if now returns a non-empty reason. It returns how many it ended.
 func (h *Hub) EndChangedViews(now func(*ddl.View) EndReason) int {
 	n := 0
 	for _, s := range h.all() {
@@ -33,7 +34,6 @@ func (s *Subscription) views() []*ddl.View {
 	return s.group.query.Views
 }
 
-// sameViews reports whether two queries read the same definitions of views.
 func sameViews(a, b *predicate.Query) bool {
 	return slices.EqualFunc(a.Views, b.Views, func(v, w *ddl.View) bool { return v.Since == w.Since })
 }
@@ -44,15 +44,15 @@ func predatesViews(cursor *clock.Seq, q *predicate.Query) bool {
 	// Each shard counts its own seqs, so they can't be compared with Since within a millisecond.
 	margin := time.Millisecond
 	if q.Kind() != predicate.Rows {
-		margin = maxAlterDelay // as for its tables
+		margin = maxAlterDelay // the margin that predatesSchema uses for tables
 	}
 	return cursor != nil && slices.ContainsFunc(q.Views, func(v *ddl.View) bool {
 		return *cursor < clock.SeqAt(v.Since.Time().Add(margin))
 	})
 }
 
-// ViewChange returns why a subscription to a view must end if its definition is now another, or
-// nil. It returns "" if the definition is the same.
+// ViewChange returns the reason to end the subscriptions to an SQL view whose definition
+// was before and is now, or "" if it is unchanged. now is nil if the view was dropped.
 func ViewChange(before, now *ddl.View) EndReason {
 	switch {
 	case now == nil:

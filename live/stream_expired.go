@@ -9,30 +9,30 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// A row of a stream that has expired is told as deleted when it is removed, or as
-// replaced by what is inserted in its place before. History keeps neither, since what
-// expires is to leave nothing behind. So each shard keeps the last of these rows here, for
-// subscribers who read history; who is further behind begins again.
+// When an expired row of a STREAM table is removed, subscribers receive a Delete,
+// or an Update if an insert replaces the row first. History stores neither the
+// removal nor the old row, because expired data must leave nothing behind. So
+// each shard keeps the most recent of these rows in memory, for subscribers that
+// replay history. A subscriber that is further behind receives a Resync.
 
-// expiredRow is a row that had expired when a command removed or replaced it.
+// expiredRow is an expired STREAM row that a command has removed or replaced.
 type expiredRow struct {
 	feed    feedKey
-	seq     clock.Seq // of the command
-	removed bool      // nothing is in its place
-	last    bool      // of its command for the feed
+	seq     clock.Seq // seq of the removal or replacement
+	removed bool      // true if removed, false if replaced by an insert
+	last    bool      // the last change of its commit for this feed
 	pk      []byte
 	old     row.Record
 }
 
-// maxExpiredBytes bounds the rows that a shard keeps.
 const maxExpiredBytes = 4 << 20
 
-// expiredList are the rows that went on a shard, the oldest first. shard.mu guards it; who
-// has a slice of rows may go on reading it.
+// expiredList has a shard's most recently removed expired rows, oldest first. shard.mu
+// guards it. Rows are never modified, so a slice of them may be read without the lock.
 type expiredList struct {
 	rows       []expiredRow
 	bytes      int
-	droppedSeq clock.Seq // some that went up to it are not there
+	droppedSeq clock.Seq // rows removed up to this seq may be missing from the list
 }
 
 func (x *expiredRow) size() int { return 160 + len(x.pk) + len(x.old.Payload) }
@@ -48,14 +48,14 @@ func (l *expiredList) add(c *Change) {
 		return
 	}
 	first := 0
-	for ; l.bytes > maxExpiredBytes/2; first++ { // not one for each that comes
+	for ; l.bytes > maxExpiredBytes/2; first++ { // drop half, to amortize the copy
 		l.bytes -= l.rows[first].size()
 		l.droppedSeq = l.rows[first].seq
 	}
 	l.rows = slices.Clone(l.rows[first:])
 }
 
-// between returns the rows of a feed that went after lo, up to hi.
+// between returns the rows of a feed that were removed or replaced in (lo, hi].
 func (l *expiredList) between(f feedKey, lo, hi clock.Seq) []expiredRow {
 	first := sort.Search(len(l.rows), func(i int) bool { return l.rows[i].seq > lo })
 	var out []expiredRow
@@ -70,12 +70,12 @@ func (l *expiredList) between(f feedKey, lo, hi clock.Seq) []expiredRow {
 	return out
 }
 
-// maxEvictionDelay is how long after it has expired a row may still be removed.
+// maxEvictionDelay is the longest expected time from a row's expiry to its removal.
 const maxEvictionDelay = time.Minute
 
-// expiredAfter returns what went of a stream after pos, nothing of another table. From here
-// on the reading ends where that is known to. It fails with errTrimmed when too much
-// went.
+// expiredAfter returns the expired rows that were removed or replaced after pos, or nil
+// if the table has no TTL. It lowers r.applied to the seq up to which Publish has
+// reported such rows. It returns errTrimmed if the list no longer reaches back to pos.
 func (r *storeRead) expiredAfter(pos clock.Seq) ([]expiredRow, error) {
 	if r.query.Table.TTL == 0 {
 		return nil, nil
@@ -90,8 +90,8 @@ func (r *storeRead) expiredAfter(pos clock.Seq) ([]expiredRow, error) {
 	return sh.expired.between(r.feed(), pos, r.applied), nil
 }
 
-// checkExpiriesKnown fails with errTrimmed when rows may have gone after a cursor that this node was
-// not told of.
+// checkExpiriesKnown returns errTrimmed if expired rows may have been removed
+// after a cursor but before this node began to record removals.
 func (r *storeRead) checkExpiriesKnown(cursor clock.Seq) error {
 	ttl := r.query.Table.TTL
 	sh := r.sub.shard
@@ -108,7 +108,7 @@ func (r *storeRead) checkExpiriesKnown(cursor clock.Seq) error {
 	return err
 }
 
-// hideExpired protects the rows that had expired at a cursor but were removed after it. A
+// hideExpired withholds the rows that had expired at a cursor but were removed after it. A
 // subscriber who has only just been allowed to read the stream may never have seen them, so their
 // removal causes a new snapshot instead of a Delete with their contents.
 func (r *storeRead) hideExpired(cursor clock.Seq) error {

@@ -2,24 +2,24 @@ package live
 
 import "github.com/kalamdb/kalamdb-go/commons/clock"
 
-// A snapshot of a stream lacks the rows that have expired and are not removed yet, which
-// who began before has. A cursor does not tell the one from the other. So each shard
-// remembers where subscribers began, and who resumes behind such a place begins again when
-// a row goes that it may lack.
+// A snapshot of a STREAM table omits rows that have expired but are not yet removed,
+// while earlier subscribers still have them. A cursor does not show which kind of
+// subscriber it came from. So each shard records where subscribers started. One that
+// resumes from a later cursor receives a Resync when a row that it may lack is removed.
 
-// streamStart says that somebody who began at a seq lacks versions before expired.
+// streamStart records that a subscriber to a feed started at the seq from,
+// without the row versions older than expiredBelow.
 type streamStart struct {
 	feed               feedKey
 	from, expiredBelow clock.Seq
 }
 
-// maxStarts bounds the starts that a shard remembers one by one.
 const maxStarts = 1024
 
-// startList are the latest starts on a shard, the oldest first. shard.mu guards it.
+// startList has a shard's most recent streamStarts, oldest first. shard.mu guards it.
 type startList struct {
 	list   []streamStart
-	merged streamStart // what the list has no room for, as one of all feeds
+	merged streamStart // a summary of the dropped starts, which applies to every feed
 }
 
 func (l *startList) add(s streamStart) {
@@ -28,7 +28,7 @@ func (l *startList) add(s streamStart) {
 		return
 	}
 	if len(l.list) == maxStarts {
-		const half = maxStarts / 2 // not one for each that comes
+		const half = maxStarts / 2 // merge half at once, to amortize the copy
 		for _, old := range l.list[:half] {
 			if l.merged.expiredBelow == 0 || old.from < l.merged.from {
 				l.merged.from = old.from
@@ -40,7 +40,8 @@ func (l *startList) add(s streamStart) {
 	l.list = append(l.list, s)
 }
 
-// missingBelow returns the seq before which who has a cursor may lack versions, 0 for none.
+// missingBelow returns the seq below which a subscriber that resumes from a
+// cursor may lack row versions, or 0 if it lacks none.
 func (l *startList) missingBelow(f feedKey, cursor clock.Seq) (expired clock.Seq) {
 	if l.merged.from <= cursor {
 		expired = l.merged.expiredBelow
@@ -53,11 +54,12 @@ func (l *startList) missingBelow(f feedKey, cursor clock.Seq) (expired clock.Seq
 	return expired
 }
 
-// recordSnapshotStart notes that a page of a snapshot was read, which lacks what had expired by now.
+// recordSnapshotStart records that the snapshot at seq, of which a page was just
+// read, lacks the rows that have expired by now.
 func (r *storeRead) recordSnapshotStart(seq clock.Seq) {
 	ttl := r.query.Table.TTL
 	now := r.sub.hub.opts.Now()
-	if at := r.applied.Time(); at.After(now) { // rows are removed by the clock of commits
+	if at := r.applied.Time(); at.After(now) { // expiry follows the commits' clock, if it is ahead
 		now = at
 	}
 	sh := r.sub.shard
@@ -66,14 +68,17 @@ func (r *storeRead) recordSnapshotStart(seq clock.Seq) {
 	sh.starts.add(streamStart{r.feed(), seq, clock.ExpiredBelow(now, ttl)})
 }
 
-// recordResume notes what a subscriber to a stream has who resumes behind a cursor: all up to
-// it, but maybe not what had expired when it began; and nothing later that has expired.
+// recordResume determines which row versions a subscriber to a STREAM table may
+// lack when it resumes from a cursor: those that had expired when it first
+// subscribed, and those after the cursor that have expired by now. It records
+// them as a streamStart, in case the subscriber resumes again.
 func (r *storeRead) recordResume(cursor clock.Seq) {
 	v, sh := r.sub.visible, r.sub.shard
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	v.unknownBelow = sh.starts.missingBelow(r.feed(), cursor)
-	if cursor < sh.firstViewSeq || r.sub.silentResume { // it began elsewhere, or before this process
+	// The subscriber started on another node or before a restart, so its start was not recorded here.
+	if cursor < sh.firstViewSeq || r.sub.silentResume {
 		v.unknownBelow = r.expiredBelow
 	}
 	lacking := v.unknownBelow

@@ -18,16 +18,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// state is where a subscription is in its life.
 type state uint8
 
 const (
-	resuming   state = iota // checks the cursor it was given
-	loading                 // reads its snapshot, a page per Poll
-	waiting                 // for the subscriber to ask for the next page
-	lagging                 // reads changes from history
-	live                    // is given changes by Publish
-	liveResult              // is told the versions of a kept result
+	resuming   state = iota // validating the cursor to resume from
+	loading                 // reading its snapshot, one page per Poll
+	waiting                 // waiting for the subscriber to request the next page
+	lagging                 // reading changes from history
+	live                    // receiving events from Publish
+	liveResult              // receiving the differences between versions of a materialized result
 	ended
 )
 
@@ -57,55 +56,55 @@ type Info struct {
 // Subscription is one subscriber's live query. Only one goroutine at a time may call
 // Poll, Progress or Settled; the other methods are safe for concurrent use.
 type Subscription struct {
-	via      Follower // does all; nil for a subscription of a hub
+	via      Follower // if not nil, the methods delegate to it; see Via
 	hub      *Hub
 	shard    *shard
 	id       ident.LiveID
 	owner    ident.UserID
-	user     ident.UserID // whose rows are followed
-	member   ident.UserID // see Spec
-	may      func() error // likewise
+	user     ident.UserID // the owner of the subscribed rows
+	member   ident.UserID // Spec.Member
+	may      func() error // Spec.May
 	ofGroups bool         // Spec.OfGroups
-	part     bool         // likewise
-	regroup  atomic.Bool  // see Regrouped
+	part     bool         // Spec.Part
+	regroup  atomic.Bool  // set by Hub.Regroup, cleared by Regrouped
 	peer     string
-	sql      string // as it was written
+	sql      string // the query's original text
 	table    ident.TableID
 	opts     SubscribeOptions
-	budget   *Budget // of its socket
+	budget   *Budget // Spec.Budget: limits the queued bytes of the whole socket
 	payer    memory.Payer
-	memory   memory.Account // see memory_subscription.go
-	charge   *queryCharge   // likewise
+	memory   memory.Account // charged for the state retained between polls
+	charge   *queryCharge   // the charge for the compiled query; nil if it is free
 	wakeup   func()
-	ask      func() // see Spec
+	ask      func() // Spec.Ask
 	created  time.Time
 
-	mayResume func(clock.Seq) (bool, error) // see Spec
-	onEnd     func()                        // likewise
-	reader    bool                          // likewise
-	meter     cost.Meter                    // likewise
+	mayResume func(clock.Seq) (bool, error) // Spec.MayResume
+	onEnd     func()                        // Spec.OnEnd
+	reader    bool                          // Spec.Reader
+	meter     cost.Meter                    // Spec.Meter
 
-	// Of the goroutine that polls.
+	// Only the goroutine that has set polling may use these fields.
 	polling      atomic.Bool
-	silentResume bool              // resumes for a subscriber who knows the cursor
-	out          []Message         // composed, not yet taken
-	held         *Event            // the last of a commit, or round, that is read from history
-	round        *conflationRound  // of a conflated subscription that reads history
+	silentResume bool              // resume without sending an empty Ready batch
+	out          []Message         // messages that Poll has yet to return
+	held         *Event            // last event read from history; see eventBuilder
+	round        *conflationRound  // the catch-up round in progress, if any
 	snap         *snapshot         // nil unless resuming, loading or waiting
-	visible      *visibleSet       // nil for who has all rows
-	resultSub    *resultSubscriber // nil for a query of rows; set once
+	visible      *visibleSet       // nil if the subscriber has all matching rows
+	resultSub    *resultSubscriber // nil unless the result is materialized; set once
 
 	largeRows largeRowClaim
 
-	// Guarded by shard.mu. group stays set after the end.
+	// Guarded by shard.mu. group stays set after the subscription has ended.
 	group     *queryGroup
-	slot      int // in group.subs, -1 when not there
+	slot      int // index in group.subs, or -1 if not in it
 	state     state
-	queuePos  *backlogNode // in group.backlog, while live
-	liveAfter clock.Seq    // events up to it are not for this subscription
-	pos       clock.Seq    // while lagging: everything up to it was composed
-	known     Known        // what the subscriber was told
-	base      clock.Seq    // what the snapshot showed, or where it resumed
+	queuePos  *backlogNode // the next event to take from group.backlog, while live
+	liveAfter clock.Seq    // queued events up to this seq were already read from history
+	pos       clock.Seq    // while lagging, history has been read up to this seq
+	known     Known        // what the subscriber has received
+	base      clock.Seq    // seq of the snapshot, or of the cursor that it resumed from
 	log       deliveryLog
 	delivered uint64
 	conflated uint64
@@ -147,7 +146,8 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 	return s
 }
 
-// warnings returns those of a query, and one for each table whose changes it does not follow.
+// warnings returns the query's own warnings, and one for each SHARED table that
+// it reads, since changes to those don't trigger an update.
 func warnings(q *predicate.Query) []string {
 	list := slices.Clone(q.Warnings)
 	if q.Rerun == nil {
@@ -247,7 +247,8 @@ func (s *Subscription) Poll(ctx context.Context, most int) (msgs []Message, more
 	return msgs, more, nil
 }
 
-// fillOutput does one piece of work when there is nothing left to hand out.
+// fillOutput adds messages to s.out if it is empty, either from the queue or by
+// one bounded read of the store.
 func (s *Subscription) fillOutput(ctx context.Context, most int) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -275,9 +276,9 @@ func (s *Subscription) fillOutput(ctx context.Context, most int) error {
 	return s.read(ctx, now, most)
 }
 
-// dequeueLocked takes up to most events from the backlog, but for those that it
-// has read from the store before. Events of one seq, of rows that have expired, are taken
-// together: what is read from history begins behind a seq.
+// dequeueLocked moves up to most events from the backlog to s.out, and skips those
+// that were already read from history. Removals of expired rows can share a seq.
+// They are always taken together, because a replay can only start after a whole seq.
 func (s *Subscription) dequeueLocked(most int) {
 	at, bytes, last := s.queuePos, 0, clock.Seq(0)
 	for ; at.event != nil && (at.event.Seq == last ||
@@ -293,7 +294,7 @@ func (s *Subscription) dequeueLocked(most int) {
 	s.queuePos = at
 }
 
-// emitEndLocked replaces what is left to hand out with the Ended message.
+// emitEndLocked discards all pending output, and adds the Ended message unless it was added before.
 func (s *Subscription) emitEndLocked() {
 	s.out, s.held, s.round, s.snap = nil, nil, nil, nil
 	if !s.endSent {
@@ -302,7 +303,8 @@ func (s *Subscription) emitEndLocked() {
 	}
 }
 
-// takeOutput hands out messages and accounts for them.
+// takeOutput removes up to most messages from s.out and records them as
+// delivered. It also reports whether Poll should be called again at once.
 func (s *Subscription) takeOutput(most int) ([]Message, bool) {
 	n := min(most, len(s.out))
 	msgs := s.out[:n:n]
@@ -312,7 +314,9 @@ func (s *Subscription) takeOutput(most int) ([]Message, bool) {
 	now := s.hub.opts.Now()
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.state == ended && !s.endSent { // while this was read, maybe from what was going away
+	// The subscription ended during the read, whose data may already have been
+	// partly removed. Discard the messages.
+	if s.state == ended && !s.endSent {
 		s.out = nil
 		return nil, true
 	}
@@ -422,15 +426,17 @@ func (s *Subscription) finish(why EndReason, err error) {
 		s.hub.unregister(s)
 		s.notify()
 	}
-	if heir != nil { // a stranger must not leave a large result at another member's expense
+	// The heir now pays for the shared result. It must not be left with more than
+	// its limit allows for groups that it doesn't trust.
+	if heir != nil {
 		if err := heir.resultSub.result.memory.CheckUntrusted(heir.payer); err != nil {
 			heir.finish(Failed, err)
 		}
 	}
 }
 
-// endLocked marks s as ended and reports whether it was not yet. The caller
-// takes it out of its group and of the hub.
+// endLocked marks s as ended, and returns false if it already was. After true,
+// the caller must remove s from its query group and from the hub.
 func (s *Subscription) endLocked(why EndReason, err error) bool {
 	if s.state == ended {
 		return false
@@ -446,13 +452,12 @@ func (s *Subscription) endLocked(why EndReason, err error) bool {
 	return true
 }
 
-// enforceLimitsLocked looks whether what waits for a live subscription is more than
-// it may be. Then it is let go: the subscription reads it from history once it
-// is polled, or ends, by its policy. It returns false when it is no longer
-// live.
+// enforceLimitsLocked checks a live subscription's queue against the limits, and reports
+// whether the subscription is still live. If a limit is exceeded, the queue is dropped,
+// and the subscription either catches up from history or ends, depending on its policy.
 //
-// REQUIRES: added bytes have just been appended to the backlog, the last of them
-// an event with seq newest.
+// REQUIRES: events of added bytes have just been appended to the backlog, and the
+// last of them has the seq newest.
 func (s *Subscription) enforceLimitsLocked(added int, newest clock.Seq) bool {
 	opts := &s.hub.opts
 	within := s.budget.Add(added)
@@ -479,13 +484,13 @@ func (s *Subscription) enforceLimitsLocked(added int, newest clock.Seq) bool {
 	return false
 }
 
-// fallBehindLocked makes a live subscription read history from the seq first on.
+// fallBehindLocked drops the queue of a live subscription, which then reads
+// history, starting at the seq first.
 func (s *Subscription) fallBehindLocked(first clock.Seq) {
 	s.group.leaveLive(s)
 	s.state, s.pos = lagging, max(first-1, s.liveAfter)
 }
 
-// failLocked ends a subscription whose events can't be composed.
 func (s *Subscription) failLocked(err error) {
 	var gone *GoneError
 	switch {

@@ -15,21 +15,21 @@ import (
 // Outcome describes how one subscription handled a change to a row.
 type Outcome string
 
-// The values of [Outcome]. In the comments, "it" is the change.
+// The values of [Outcome].
 const (
-	InSnapshot Outcome = "snapshot"  // it is not newer than the initial snapshot or cursor
-	InLoading  Outcome = "loading"   // the snapshot that will include it is still loading
+	InSnapshot Outcome = "snapshot"  // the initial snapshot or cursor already covers the change
+	InLoading  Outcome = "loading"   // the snapshot that will include the change is still loading
 	Filtered   Outcome = "filtered"  // the row matches neither before nor after the change
 	Unchanged  Outcome = "unchanged" // the row matches, but no selected column changed
-	Queued     Outcome = "queued"    // it is in the subscriber's queue
-	Lagging    Outcome = "lagging"   // it will be delivered from history
-	Conflated  Outcome = "conflated" // it was superseded by a later change to the row
-	Delivered  Outcome = "delivered" // Poll has returned it
+	Queued     Outcome = "queued"    // the event is in the subscriber's queue
+	Lagging    Outcome = "lagging"   // the change will be delivered from history
+	Conflated  Outcome = "conflated" // a later change to the row superseded this one
+	Delivered  Outcome = "delivered" // Poll has returned the event
 
 	// The remaining outcomes apply only to materialized results. For those, Conflated
 	// means that a row in a window changed again before the result was updated.
-	Pending   Outcome = "pending"   // the result does not include it yet
-	Evaluated Outcome = "evaluated" // the result includes it, but its events are no longer known
+	Pending   Outcome = "pending"   // the result does not include the change yet
+	Evaluated Outcome = "evaluated" // the result includes the change; its events are forgotten
 	Shown     Outcome = "shown"     // the row, or its group, is in the subscriber's result
 	Hidden    Outcome = "hidden"    // the row, or its group, is not in the subscriber's result
 )
@@ -50,19 +50,20 @@ type Step struct {
 	Position *int
 }
 
-// delivery is a change that was handed out.
 type delivery struct {
 	seq clock.Seq
 	at  time.Time
 }
 
-// maxLogEntries is the number of the latest ones that a subscription knows.
+// maxLogEntries is the number of recent deliveries or evaluations that a
+// subscription retains for Trace.
 const maxLogEntries = 32
 
-// deliveryLog keeps the latest deliveries. Its memory grows with its use.
+// deliveryLog is a ring buffer of a subscription's latest deliveries, for Trace.
+// It grows on demand, up to maxLogEntries.
 type deliveryLog struct {
 	entries []delivery
-	next    int // where the next one goes, once kept is full
+	next    int // the index to overwrite next, once entries is full
 }
 
 func (l *deliveryLog) add(d delivery) {
@@ -74,8 +75,8 @@ func (l *deliveryLog) add(d delivery) {
 	l.next = (l.next + 1) % maxLogEntries
 }
 
-// find returns when a change was handed out, and whether the log reaches back
-// that far.
+// find returns when the change with this seq was delivered, or the zero time if
+// it is not in the log. reaches reports whether the log goes back that far.
 func (l *deliveryLog) find(seq clock.Seq) (at time.Time, reaches bool) {
 	reaches = len(l.entries) < maxLogEntries
 	for _, d := range l.entries {
@@ -122,12 +123,11 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 	return steps, err
 }
 
-// tracer is one Trace.
 type tracer struct {
 	*storeRead
 	pk      []byte
 	im      images
-	was, is bool // the row of im matches before and after its change
+	was, is bool // whether the row in im matches before and after its change
 }
 
 func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) {
@@ -144,7 +144,7 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 		before := last
 		last = &versions[i]
 		if i == 0 && (len(versions) > most || last.Seq <= floor) {
-			continue // what was there before it is not known
+			continue // the previous version is unknown, so the change can't be classified
 		}
 		next := clock.Seq(0)
 		if i+1 < len(versions) {
@@ -168,8 +168,7 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 	return steps, nil
 }
 
-// versions returns the latest versions of a row, at most so many, the oldest
-// first.
+// versions returns the latest versions of a row, up to most of them, oldest first.
 func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 	out []row.Record, err error,
 ) {
@@ -204,8 +203,8 @@ func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 	return out, nil
 }
 
-// traceChange says what became of the change from one version of a row to another.
-// next is the row's next change, 0 for none.
+// traceChange returns the Step for a row's change from before to after. next is
+// the seq of the row's next change, or 0 if there is none.
 func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, error) {
 	step := Step{Seq: after.Seq, Op: Update}
 	if before != nil {
@@ -239,7 +238,8 @@ func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, e
 	return step, nil
 }
 
-// outcome returns what became of a change that concerns the query.
+// outcome returns the delivery status of a change that causes an event for the
+// query, and the time of its delivery if that is known.
 func (s *Subscription) outcome(seq clock.Seq) (Outcome, time.Time) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()

@@ -12,41 +12,38 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// loggedEvent is what one event of a kept result was.
+// loggedEvent summarizes one event of a materialized result, for Trace.
 type loggedEvent struct {
-	id     uint64 // the hash of the entry's id, which may be as large as its row
+	id     uint64 // a hash, because entry.id may be as large as the row
 	change ChangeType
 	reason MatchReason
 }
 
-// maxEventsPerUpdate is the number of tellings that are known of one evaluation.
 const maxEventsPerUpdate = 100
 
-// maxLoggedEvents is the same for all evaluations in a log together.
 const maxLoggedEvents = 2 * maxEventsPerUpdate
 
 var idSeed = maphash.MakeSeed()
 
 func hashID(id string) uint64 { return maphash.String(idSeed, id) }
 
-// evaluation is one step of a subscription from a version of its result to the
-// present one.
+// evaluation records one update of a subscription to a newer version of its
+// materialized result, for Trace.
 type evaluation struct {
-	pos       clock.Seq // the result is that at it
-	updatedAt time.Time // when the result was brought there
-	at        time.Time // when the last of events was handed out; zero until then
+	pos       clock.Seq // the new version is the result at this seq
+	updatedAt time.Time // when the result was updated to pos
+	at        time.Time // when Poll returned the last event; zero until then
 	events    int
-	logged    []loggedEvent // the first of events
+	logged    []loggedEvent // the first maxEventsPerUpdate events
 }
 
-// evaluationLog keeps the latest evaluations, in the order of pos.
+// evaluationLog has a subscription's latest evaluations, ordered by pos.
 type evaluationLog struct {
 	entries   []evaluation
-	truncated bool // there were others before
-	events    int  // in kept
+	truncated bool // older evaluations have been dropped
+	events    int  // total number of logged events in entries
 }
 
-// add logs an evaluation. It drops the oldest ones to stay within the limits.
 func (l *evaluationLog) add(d resultDelta, q *predicate.Query) {
 	e := evaluation{pos: d.pos, updatedAt: d.updatedAt, events: len(d.events)}
 	if q.Rerun == nil { // a trace can't find the entries of a re-evaluated query
@@ -61,15 +58,15 @@ func (l *evaluationLog) add(d resultDelta, q *predicate.Query) {
 	l.entries = append(l.entries, e)
 }
 
-// markDelivered notes that the events of the latest evaluation were handed out.
+// markDelivered records when Poll returned the last event of the latest evaluation. rs may be nil.
 func (rs *resultSubscriber) markDelivered(at time.Time) {
 	if rs != nil && len(rs.log.entries) > 0 {
 		rs.log.entries[len(rs.log.entries)-1].at = at
 	}
 }
 
-// find returns the evaluation that took in a change, nil when that is too long
-// ago.
+// find returns the first evaluation that includes the change with this seq, or
+// nil if that is not in the log.
 func (l *evaluationLog) find(seq clock.Seq) *evaluation {
 	i, _ := slices.BinarySearchFunc(l.entries, seq, func(e evaluation, seq clock.Seq) int {
 		return cmp.Compare(e.pos, seq)
@@ -80,7 +77,8 @@ func (l *evaluationLog) find(seq clock.Seq) *evaluation {
 	return &l.entries[i]
 }
 
-// outcome returns what was told of the entries with these ids.
+// outcome returns the delivery status of the evaluation's changes to the entries
+// with these ids, and the first logged event for any of them.
 func (e *evaluation) outcome(ids []string) (Outcome, loggedEvent) {
 	event := loggedEvent{}
 	i := slices.IndexFunc(e.logged, func(t loggedEvent) bool {
@@ -98,7 +96,7 @@ func (e *evaluation) outcome(ids []string) (Outcome, loggedEvent) {
 	return Delivered, event
 }
 
-// recordForTrace keeps what Trace tells of: the subscriber has, or is being given, a.
+// recordForTrace records that the subscriber is receiving d, so that Trace can report it.
 func (rs *resultSubscriber) recordForTrace(s *Subscription, d resultDelta) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -108,9 +106,9 @@ func (rs *resultSubscriber) recordForTrace(s *Subscription, d resultDelta) {
 	}
 }
 
-// affectedEntries returns the ids of the entries that a change concerns, the one that
-// the row makes after it first, and whether it concerns the query. One that is
-// run again may show a row anywhere: then there are no ids.
+// affectedEntries returns the ids of the entries that the change in t.im affects,
+// with the new row's first, and whether the change concerns the query at all. For
+// a re-evaluated query the entries are unknown, so it returns nil and true.
 func (t *tracer) affectedEntries() (ids []string, concerns bool, err error) {
 	r := t.sub.resultSub.result
 	if r.query.Rerun != nil {
@@ -136,8 +134,8 @@ func (t *tracer) affectedEntries() (ids []string, concerns bool, err error) {
 	return ids, t.was || t.is, nil
 }
 
-// entryOf returns the id of the entry that a row which matches makes, or is
-// counted in.
+// entryOf returns the id of the entry that a matching row belongs to: its primary
+// key, or its GROUP BY key.
 func (r *materializedResult) entryOf(pk []byte, vals []value.Value) string {
 	if r.query.Groups == nil {
 		return string(pk)
@@ -149,8 +147,8 @@ func (r *materializedResult) entryOf(pk []byte, vals []value.Value) string {
 	return string(id)
 }
 
-// traceResultChange says what became of a change of a row for a kept result. next is
-// the row's next change, 0 for none.
+// traceResultChange fills in the outcome of the change in t.im for a materialized
+// result. next is the seq of the row's next change, or 0 if there is none.
 func (t *tracer) traceResultChange(step *Step, next clock.Seq) error {
 	rs := t.sub.resultSub
 	if plan := incrementalPlan(t.query); plan != nil {
@@ -197,8 +195,8 @@ func (t *tracer) traceResultChange(step *Step, next clock.Seq) error {
 	return nil
 }
 
-// reachedLocked tells how far the subscriber is, seen from a change: Evaluated
-// when it has been told a result with it.
+// reachedLocked compares the subscriber's position with the change at seq. It
+// returns Evaluated if the subscriber has an update that includes the change.
 func (t *tracer) reachedLocked(seq clock.Seq) Outcome {
 	s, rs := t.sub, t.sub.resultSub
 	switch {
@@ -214,8 +212,8 @@ func (t *tracer) reachedLocked(seq clock.Seq) Outcome {
 	return Evaluated
 }
 
-// groupReason tells whether a row that was there before has come into a group
-// or left one.
+// groupReason returns Enter if an update moved the row into a GROUP BY group, Leave
+// if the row stopped matching, and otherwise "". ids is from affectedEntries.
 func (t *tracer) groupReason(ids []string) MatchReason {
 	switch {
 	case t.im.old == nil || t.im.new == nil:
@@ -228,8 +226,9 @@ func (t *tracer) groupReason(ids []string) MatchReason {
 	return ""
 }
 
-// finalStep tells where a row stands in what the subscriber has, false when that
-// is not known: it has nothing yet, or the query is run again.
+// finalStep returns the Step that reports whether, and where, the row is in the
+// subscriber's result. last is the row's current version, or nil. known is false
+// while the snapshot is loading, and for a re-evaluated query.
 func (t *tracer) finalStep(last *row.Record) (step Step, known bool, err error) {
 	s, rs := t.sub, t.sub.resultSub
 	var id string

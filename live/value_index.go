@@ -11,16 +11,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// valueIndex finds the groups of a feed whose queries compare the same columns
-// for equality, by the values they ask for: a change costs a look at those of
-// its old and its new row, however many others are followed.
+// valueIndex indexes the query groups of a feed that filter the same columns by
+// equality, such as "room = $1", by the values that they select. A change then costs
+// one lookup for its old row and one for its new row, however many groups there are.
 type valueIndex struct {
 	table   *ddl.Table
-	columns []predicate.Equal // the values are not looked at
+	columns []predicate.Equal // the filtered columns; Equal.Value is unused here
 	groups  map[string]map[*queryGroup]struct{}
 }
 
-// indexKey is which columns of which version of a table.
 type indexKey struct {
 	version ident.SchemaVersion
 	columns string
@@ -42,8 +41,8 @@ func valuesOf(q *predicate.Query) string {
 	return string(key)
 }
 
-// add makes a group found by the values of its query, or by every change when
-// it asks for none.
+// add registers a query group: in a valueIndex if its query has equality filters,
+// and otherwise in f.scanned.
 func (f *feed) add(g *queryGroup) {
 	f.groups++
 	if len(g.query.Equal) == 0 {
@@ -69,7 +68,6 @@ func (f *feed) add(g *queryGroup) {
 	x.groups[values][g] = struct{}{}
 }
 
-// remove undoes add.
 func (f *feed) remove(g *queryGroup) {
 	f.groups--
 	if len(g.query.Equal) == 0 {
@@ -99,17 +97,17 @@ func (f *feed) removeScanned(g *queryGroup) {
 	f.scanned = f.scanned[:last]
 }
 
-// lookup is what one change may concern in one index: groups that ask for one
-// of the values, or all of them when the rows could not be read.
+// lookup holds the keys of one change's old and new row in one valueIndex. If the rows
+// could not be decoded, all is set, and every group in the index is a candidate.
 type lookup struct {
 	index  *valueIndex
-	change int // of job.changes
+	change int // index in feedJob.changes
 	values [2]string
 	all    bool
 }
 
-// computeLookups reads the values of each change, with no lock held. It leaves out the indexes that
-// exceed the budget.
+// computeLookups computes the keys of each change in each index, with no lock
+// held. Indexes that exceed the budget are moved to j.unindexed.
 func (j *feedJob) computeLookups(im *images) {
 	for i := 0; i < len(j.changes) && len(j.indexes) > 0; i++ {
 		c := j.changes[i]
@@ -127,7 +125,8 @@ func (j *feedJob) computeLookups(im *images) {
 	}
 }
 
-// lookup returns the values of the current change, or false if that exceeds the budget.
+// lookup returns the index keys of the change in im, or false if computing them
+// would exceed the budget.
 func (x *valueIndex) lookup(im *images, budget *workBudget) (l lookup, ok bool) {
 	l.index = x
 	if err := im.load(x.table); err != nil {
@@ -153,7 +152,6 @@ func (x *valueIndex) lookup(im *images, budget *workBudget) (l lookup, ok bool) 
 	return l, true
 }
 
-// keyWork returns the work of values for a row.
 func (x *valueIndex) keyWork(row []value.Value) (work int) {
 	for _, e := range x.columns {
 		perByte := exactKeyWorkPerByte
@@ -165,8 +163,8 @@ func (x *valueIndex) keyWork(row []value.Value) (work int) {
 	return work
 }
 
-// values returns the key of a row in the index, "" for one that no equality
-// holds for.
+// values returns a row's key in the index, or "" if one of the columns is NULL,
+// which no equality filter matches.
 func (x *valueIndex) values(row []value.Value) string {
 	var key []byte
 	for _, e := range x.columns {
@@ -178,8 +176,8 @@ func (x *valueIndex) values(row []value.Value) string {
 	return string(key)
 }
 
-// findLocked adds the groups that the changes concern and that have somebody
-// to tell. Where that exceeds the budget, it adds all groups of an index as postponed.
+// findLocked adds to the job the query groups that its lookups find and that have live
+// subscriptions. If the budget runs out, all groups of the affected indexes are added as postponed.
 func (j *feedJob) findLocked() {
 	if len(j.lookups)+len(j.unindexed) == 0 {
 		return
@@ -206,7 +204,7 @@ func (j *feedJob) findLocked() {
 		}
 	}
 	for _, l := range j.lookups {
-		if j.budget.exhausted() { // any group may be concerned by the remaining changes
+		if j.budget.exhausted() { // the remaining changes may affect any group
 			j.unindexed = append(j.unindexed, j.indexes...)
 			break
 		}

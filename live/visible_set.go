@@ -5,48 +5,51 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// visibleSet is what a subscriber has of the rows of a query, where that is not all of them:
-// it asked for the last rows only, or rows of a stream had expired that were still
-// stored. What becomes of the others is not told. It is used by who polls.
+// visibleSet tracks which of the matching rows a subscriber has, when that is not all of
+// them: LastRows omitted some, or rows of a STREAM table had expired but were still
+// stored. Changes to the other rows are not delivered. Only the polling goroutine uses it.
 type visibleSet struct {
-	// firstKey is the first key of the last rows; "" when none were left out. later are the
-	// rows below it that were told since.
+	// firstKey is the first primary key of a snapshot that LastRows limited, or "" if no rows
+	// were omitted. extraKeys has the lower keys that have been delivered as inserts since.
 	firstKey  string
 	extraKeys map[string]struct{}
-	// extraBytes is the memory of later, and pageBytes that of pages.
+	// The memory of extraKeys and of pages, in bytes.
 	extraBytes, pageBytes int
 
-	// Versions of a stream's rows that were written after had and before aged had
-	// expired when the subscriber began. Of those up to had, it may lack the ones before
-	// doubt; unsure says that one of these went, so that it has to begin again.
+	// For a STREAM table, the subscriber lacks the row versions with a seq between
+	// resumeSeq and expiredBelow, which had expired when it subscribed. Of the
+	// versions up to resumeSeq, it may or may not have those below unknownBelow.
+	// uncertain is set when one of these changes, and forces a Resync.
 	resumeSeq, expiredBelow, unknownBelow clock.Seq
 	uncertain                             bool
 
-	snapshotSeq clock.Seq  // what the snapshot shows, 0 for none
-	pages       []pageRead // of the snapshot of a stream, until all is told that came meanwhile
+	snapshotSeq clock.Seq  // seq of the snapshot; 0 if there was none
+	pages       []pageRead // the snapshot pages of a STREAM table, until the replay ends
 
-	// skippedRemoval says that rows went in the present commit that the subscriber lacks. It
-	// gets a cursor behind that, since whoever resumes before it is taken to have them.
+	// skippedRemoval is set if the current commit removed rows that the subscriber
+	// lacks. It must then receive a cursor after the commit, because on resuming
+	// from an earlier one it would be assumed to have those rows.
 	skippedRemoval bool
 
-	held *Event // the last that is told of a commit that may have more
+	held *Event // the latest visible event, held back until its commit ends
 }
 
-// pageRead says that the snapshot up to below was read at a seq.
+// pageRead records that the snapshot page that ends before the key below was read
+// from the view with the seq at.
 type pageRead struct {
-	below []byte // nil for the end
+	below []byte // nil for the last page
 	at    clock.Seq
 }
 
 const (
-	// maxExtraBytes bounds the keys that are remembered beside the last rows: about 15,000 short
-	// ones. Beyond it the subscriber begins again.
+	// maxExtraBytes limits the memory of visibleSet.extraKeys, to about 15,000 short
+	// keys. Beyond it, the subscriber receives a Resync.
 	maxExtraBytes = 1 << 20
 	// keyOverhead is the memory of a key in a map or a list, apart from its bytes.
 	keyOverhead = 56
 )
 
-// newVisibleSet returns what a subscription begins with.
+// newVisibleSet returns an empty visibleSet, or nil if the subscriber will have all matching rows.
 func newVisibleSet(s *Subscription, q *predicate.Query) *visibleSet {
 	if q.Kind() != predicate.Rows || s.opts.LastRows == nil && q.Table.TTL == 0 {
 		return nil
@@ -62,17 +65,16 @@ func (v *visibleSet) mayLack(version clock.Seq) bool {
 	return version <= v.resumeSeq && version < v.unknownBelow
 }
 
-// has reports whether the subscriber had a row when it went.
+// has reports whether the subscriber had the expired row x when it was removed or replaced.
 func (v *visibleSet) has(x *expiredRow) bool {
 	return !v.lacks(x.old.Seq) && (x.old.Seq > v.snapshotSeq || v.readBefore(x.pk, x.seq))
 }
 
-// needsResync reports whether it is not known any more what the subscriber has.
+// needsResync reports whether v can no longer track which rows the subscriber has. v may be nil.
 func (v *visibleSet) needsResync() bool {
 	return v != nil && (v.uncertain || v.extraBytes > maxExtraBytes)
 }
 
-// size returns the memory that v keeps.
 func (v *visibleSet) size() int {
 	if v == nil {
 		return 0
@@ -84,7 +86,8 @@ func (v *visibleSet) addPage(p pageRead) {
 	v.pages, v.pageBytes = append(v.pages, p), v.pageBytes+keyOverhead+len(p.below)
 }
 
-// readBefore reports whether the snapshot was read before a row of it went at seq.
+// readBefore reports whether the snapshot page with the key pk was read before
+// seq, so that it included a row which was removed at seq.
 func (v *visibleSet) readBefore(pk []byte, seq clock.Seq) bool {
 	for _, p := range v.pages {
 		if p.below == nil || string(pk) < string(p.below) {
@@ -94,12 +97,13 @@ func (v *visibleSet) readBefore(pk []byte, seq clock.Seq) bool {
 	return true
 }
 
-// filter returns what an event is for the subscriber, nil for nothing.
+// filter returns the event to deliver for e, or nil for none, and updates the
+// set. An Update of a row that the subscriber lacks becomes an Insert.
 func (v *visibleSet) filter(e *Event) *Event {
 	if e.Type != Insert && e.oldSeq != 0 {
 		lacks := v.lacks(e.oldSeq)
 		switch {
-		case v.mayLack(e.oldSeq), lacks && e.Append != nil: // which has no whole row
+		case v.mayLack(e.oldSeq), lacks && e.Append != nil: // an Append lacks the values for an Insert
 			v.uncertain = true
 			return nil
 		case lacks && e.Type == Delete:
@@ -132,8 +136,8 @@ func (v *visibleSet) filter(e *Event) *Event {
 	return e
 }
 
-// emit puts what the subscriber is told of an event behind what it is told before. Where
-// the last event of a commit is none for it, the one before ends the commit.
+// emit adds an event to the output, after filtering it by the visible set. If a
+// commit's last event is filtered out, the previous one is marked Commit instead.
 func (s *Subscription) emit(e *Event) {
 	v := s.visible
 	if v == nil {
@@ -154,8 +158,8 @@ func (s *Subscription) emit(e *Event) {
 	}
 }
 
-// endCommit ends the commit that was told, or gives who was told nothing of it the cursor
-// behind it where that matters.
+// endCommit emits the event that the visible set holds back, marked Commit. If
+// there is none but a removal was skipped, it emits a Progress with seq.
 func (s *Subscription) endCommit(seq clock.Seq) {
 	v := s.visible
 	if v == nil || v.uncertain {
@@ -174,7 +178,8 @@ func (s *Subscription) endCommit(seq clock.Seq) {
 	v.held, v.skippedRemoval = nil, false
 }
 
-// clone returns an event that is changed for one subscriber.
+// clone returns a shallow copy of a shared event, without its encoding, which can
+// be modified for one subscriber.
 func (e *Event) clone() *Event {
 	return &Event{
 		Type: e.Type, Reason: e.Reason, Columns: e.Columns, Rows: e.Rows, OldColumns: e.OldColumns,

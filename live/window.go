@@ -14,26 +14,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// window keeps the first rows in an order, and some behind them: a reserve to
-// fill up from when rows leave. What has changed is found in history, so a
-// change costs a read by key and a place in a list. The table is read again
-// when the reserve is used up, or history does not reach back.
+// window maintains the result of a query with ORDER BY and LIMIT. It stores the first
+// matching rows, plus a reserve that replaces rows which leave the window. Changes are
+// read from history, and each costs one read by key and one insertion into the list. The
+// table is scanned again only if the reserve is used up or history has been trimmed.
 type window struct {
-	rows     []*entry // by sort: the first of all that match
-	complete bool     // there are no others
-	capacity int      // rows that are kept at most
+	rows     []*entry // the first matching rows, ordered by entry.sort
+	complete bool     // rows has all matching rows
+	capacity int      // maximum number of rows, including the reserve
 }
 
-// Bounds of the reserve, which is a quarter of the rows.
+// A window's reserve is a quarter of its size, within these bounds.
 const (
 	minReserve = 8
 	maxReserve = 256
 )
 
-// reserveFor returns how many rows are stored beyond a window of the given size.
 func reserveFor(rows int) int { return min(max(rows/4, minReserve), maxReserve) }
 
-// maintain implements keeper.
 func (w *window) maintain(
 	ctx context.Context, rr *resultRead, since clock.Seq, most int,
 ) (entries []*entry, more bool, err error) {
@@ -56,8 +54,8 @@ func (w *window) maintain(
 	return slices.Clone(w.rows[:shown]), shown < len(w.rows) || !w.complete, nil
 }
 
-// update takes the changes after since. It returns false when there are too
-// many, or history lacks some.
+// update applies the changes after since. It returns false if there are too many
+// or history has been trimmed; the caller must then call fill.
 func (w *window) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
 	pks, err := rr.changedKeys(ctx, since, w.capacity+rr.hub.opts.ScanRows)
 	if pks == nil || err != nil {
@@ -81,8 +79,8 @@ func (w *window) update(ctx context.Context, rr *resultRead, since clock.Seq) (b
 	return true, nil
 }
 
-// changedKeys returns the keys that have changed after since, nil for more than
-// most, or when history does not reach back.
+// changedKeys returns the primary keys of the rows that changed after since. It
+// returns nil if there are more than most changes or history has been trimmed.
 func (rr *resultRead) changedKeys(ctx context.Context, since clock.Seq, most int) (
 	pks map[string]bool, err error,
 ) {
@@ -114,8 +112,8 @@ func (w *window) remove(pk string) {
 	}
 }
 
-// offer puts a row into the window when it matches and belongs there. It
-// decodes into the memory of decoded and returns that.
+// offer inserts a row into the window if it matches and sorts within the stored
+// rows. decoded is a reusable buffer, which it returns.
 func (w *window) offer(rr *resultRead, pk []byte, rec row.Record, decoded []value.Value) (
 	[]value.Value, error,
 ) {
@@ -129,7 +127,7 @@ func (w *window) offer(rr *resultRead, pk []byte, rec row.Record, decoded []valu
 		return decoded, err
 	}
 	at, _ := slices.BinarySearchFunc(w.rows, sort, bySort)
-	if at == len(w.rows) && !w.complete { // others may stand before it
+	if at == len(w.rows) && !w.complete { // rows that aren't stored may sort before it
 		return decoded, nil
 	}
 	e, err := newEntry(rr.query, pk, sort, rec, vals)
@@ -150,8 +148,8 @@ func (w *window) trim(rr *resultRead) {
 	}
 }
 
-// sortKey returns what a row of a window is ordered by. No two rows have the
-// same.
+// sortKey returns the bytes that order a row in a window: its ORDER BY values,
+// and then its primary key, which makes them unique.
 func sortKey(w *predicate.Window, pk []byte, vals []value.Value) (string, error) {
 	var dst []byte
 	if w.Order != nil {
@@ -189,11 +187,10 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 	return e, nil
 }
 
-// fill reads the window from the table.
 func (w *window) fill(ctx context.Context, rr *resultRead) error {
 	w.rows = nil
 	read := func(path *predicate.Path, budget int) (bool, error) {
-		for _, e := range w.rows { // of the previous attempt
+		for _, e := range w.rows { // release the rows of an abandoned attempt
 			rr.memory.Shrink(e.size())
 		}
 		return w.fillFrom(ctx, rr, path, budget)
@@ -201,8 +198,9 @@ func (w *window) fill(ctx context.Context, rr *resultRead) error {
 	return rr.readBest(ctx, rr.query.Path, w.capacity, read)
 }
 
-// fillFrom reads up to budget rows of a path. It stops once the path's order shows that no later
-// row can belong in the window.
+// fillFrom fills the window from at most budget rows of a path, and returns false
+// if those were not enough. It stops early once the path's order shows that no
+// later row can belong in the window.
 func (w *window) fillFrom(ctx context.Context, rr *resultRead, path *predicate.Path, budget int) (
 	done bool, err error,
 ) {
@@ -232,17 +230,15 @@ func (w *window) fillFrom(ctx context.Context, rr *resultRead, path *predicate.P
 	return done, err
 }
 
-// overflows reports whether fill has found more rows than the window stores.
 func (w *window) overflows() bool { return !w.complete || len(w.rows) > w.capacity }
 
-// collect appends a row that matches.
 func (w *window) collect(rr *resultRead, pk []byte, rec row.Record, vals []value.Value) error {
 	sort, err := sortKey(rr.query.Window, pk, vals)
 	if err != nil {
 		return err
 	}
 	if !w.complete && len(w.rows) >= w.capacity && sort > w.rows[w.capacity-1].sort {
-		return nil // behind rows that are sorted and enough
+		return nil // the window is already full of rows that sort before it
 	}
 	e, err := newEntry(rr.query, pk, sort, rec, vals)
 	if err == nil {
@@ -251,7 +247,6 @@ func (w *window) collect(rr *resultRead, pk []byte, rec row.Record, vals []value
 	return err
 }
 
-// sortAndTrim sorts what was collected and cuts what is beyond the window.
 func (w *window) sortAndTrim(rr *resultRead) {
 	slices.SortFunc(w.rows, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
 	w.trim(rr)

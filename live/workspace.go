@@ -18,10 +18,10 @@ type rowFilter = func(row []value.Value) (bool, error)
 // nothing.
 type workspace struct {
 	memory   memory.Account
-	poller   *Subscription // nil for a trace, which runs beside it
-	largest  int64         // of the records that were decoded together
+	poller   *Subscription // nil in a Trace, which must not use the poller's large-row slot
+	largest  int64         // size of the largest change or row decoded so far, in bytes
 	rowsPeak int64
-	bound    *liveshare.Expressions // nil for a cheap query
+	bound    *liveshare.Expressions // the query's expressions, charged to memory; nil if cheap
 }
 
 // open starts a workspace, and returns the query to evaluate in it. The caller must call close.
@@ -48,7 +48,8 @@ func (w *workspace) open(
 	return q
 }
 
-// plan returns the incremental plan to use in the workspace.
+// plan returns a copy of plan whose expressions are charged to the workspace, or
+// plan itself for a cheap query.
 func (w *workspace) plan(plan *predicate.Incremental) *predicate.Incremental {
 	if w.bound == nil || plan == nil {
 		return plan
@@ -61,7 +62,6 @@ func (w *workspace) plan(plan *predicate.Incremental) *predicate.Incremental {
 	return plan
 }
 
-// withFilters returns a copy of a plan whose sources have other filters.
 func withFilters(plan *predicate.Incremental, filters []rowFilter) *predicate.Incremental {
 	plan = new(*plan)
 	plan.Sources = slices.Clone(plan.Sources)
@@ -71,7 +71,8 @@ func withFilters(plan *predicate.Incremental, filters []rowFilter) *predicate.In
 	return plan
 }
 
-// chargeRows charges for the records that are about to be decoded, which replace earlier ones.
+// chargeRows charges for up to two records that are about to be decoded. Only the
+// peak is charged, because they replace the previously decoded ones.
 func (w *workspace) chargeRows(first, second *row.Record) error {
 	if w == nil {
 		return nil
@@ -86,7 +87,8 @@ func (w *workspace) chargeRows(first, second *row.Record) error {
 	return w.memory.Raise(&w.rowsPeak, 2*size) // the records, and their decoded copies
 }
 
-// hasLargeRows reports whether the read should end soon, so that others get its slot.
+// hasLargeRows reports whether the read has decoded a large row. It should then
+// end soon, to free its large-row slot for others.
 func (w *workspace) hasLargeRows() bool { return w.largest > largeRowBytes }
 
 func (w *workspace) close() {
