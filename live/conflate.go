@@ -36,11 +36,11 @@ func (r *storeRead) conflate(ctx context.Context, most int) error {
 	if err := r.checkHistory(base); err != nil {
 		return err
 	}
-	gone, err := r.expiredAfter(base)
+	expired, err := r.expiredAfter(base)
 	if err != nil {
 		return err
 	}
-	c := &conflation{storeRead: r, held: s.held, expired: gone}
+	c := &conflation{storeRead: r, held: s.held, expired: expired}
 	if s.round != nil {
 		c.conflationRound = *s.round
 	} else {

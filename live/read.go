@@ -64,23 +64,23 @@ func (r *storeRead) close() {
 
 // read does one bounded read of the store for a subscription that is not live: it
 // validates a cursor, loads a page or replays changes. No lock may be held.
-func (s *Subscription) read(ctx context.Context, now state, most int) error {
+func (s *Subscription) read(ctx context.Context, current state, most int) error {
 	if !s.hub.beginRead() {
 		return nil
 	}
 	defer s.hub.reads.Done()
-	err := s.withLargeRows(ctx, func() error { return s.readWithSlot(ctx, now, most) })
+	err := s.withLargeRows(ctx, func() error { return s.readWithSlot(ctx, current, most) })
 	return s.handleReadResult(ctx, err)
 }
 
-func (s *Subscription) readWithSlot(ctx context.Context, now state, most int) error {
+func (s *Subscription) readWithSlot(ctx context.Context, current state, most int) error {
 	slot, err := s.hub.reading.Acquire(ctx, s.claim())
 	if err != nil {
 		return err
 	}
 	defer slot.Release()
 	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
-		err := s.readState(ctx, now, most, usage)
+		err := s.readState(ctx, current, most, usage)
 		for _, m := range s.out {
 			switch m := m.(type) {
 			case Batch:
@@ -143,14 +143,14 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	return nil
 }
 
-func (s *Subscription) readState(ctx context.Context, now state, most int, u *cost.Usage) error {
+func (s *Subscription) readState(ctx context.Context, current state, most int, u *cost.Usage) error {
 	r, err := s.openRead(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.close()
 	defer func() { u.RowsRead += r.rowsRead }()
-	switch now {
+	switch current {
 	case resuming:
 		return r.resume(ctx)
 	case loading:

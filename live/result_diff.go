@@ -94,11 +94,11 @@ func (d *differ) moves(old, now []*entry) []move {
 	for _, e := range old {
 		was[e.id] = e
 	}
-	var come []move
+	var upserts []move
 	for _, e := range now {
 		before := was[e.id]
 		if before == nil || !before.same(e) {
-			come = append(come, move{old: before, now: e})
+			upserts = append(upserts, move{old: before, now: e})
 		}
 		delete(was, e.id)
 	}
@@ -108,7 +108,7 @@ func (d *differ) moves(old, now []*entry) []move {
 			out = append(out, move{old: e})
 		}
 	}
-	return append(out, come...)
+	return append(out, upserts...)
 }
 
 // orderedMoves returns the steps for an ordered result, moving as few rows as possible.
@@ -160,15 +160,15 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 	if len(old) == 0 && len(now) == 0 {
 		return nil
 	}
-	place := make(map[string]int, len(now)) // each row's index in now, by id
+	newIndex := make(map[string]int, len(now)) // each row's index in now, by id
 	for i, e := range now {
-		place[e.id] = i
+		newIndex[e.id] = i
 	}
 	var out []move
 	was := make([]*entry, len(now)) // the old entry for each row of now, or nil
 	var list []int                  // the subscriber's current rows, as indexes into now
 	for i := len(old) - 1; i >= 0; i-- {
-		at, stays := place[old[i].id]
+		at, stays := newIndex[old[i].id]
 		if !stays {
 			out = append(out, move{old: old[i], at: head + i})
 			continue
@@ -176,14 +176,14 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 		was[at], list = old[i], append(list, at)
 	}
 	slices.Reverse(list)
-	still := unmovedRows(list, func(at int) bool { return was[at].same(now[at]) })
+	unmoved := unmovedRows(list, func(at int) bool { return was[at].same(now[at]) })
 	at := 0 // the index in list after the previously placed row
 	for i, e := range now {
 		switch {
 		case was[i] == nil:
 			list = slices.Insert(list, at, i)
 			out = append(out, move{now: e, at: head + at})
-		case !still[i]:
+		case !unmoved[i]:
 			from := slices.Index(list, i)
 			list = slices.Delete(list, from, from+1)
 			if from < at {

@@ -50,13 +50,13 @@ type resultSubscriber struct {
 // resumes from a cursor, loads a page, or delivers the result's changes.
 func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
-	now := s.state
-	due := now == resuming || now == loading
+	current := s.state
+	due := current == resuming || current == loading
 	switch {
-	case now == ended:
+	case current == ended:
 		rs.version = nil
 		s.emitEndLocked()
-	case now == liveResult && len(s.out) == 0:
+	case current == liveResult && len(s.out) == 0:
 		due = rs.outdated || rs.olderWanted > 0
 		rs.outdated = false // a change from now on sets it again
 	}
@@ -65,15 +65,15 @@ func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) err
 		return nil
 	}
 	defer s.hub.reads.Done()
-	err := s.withLargeRows(ctx, func() error { return rs.work(ctx, s, now) })
+	err := s.withLargeRows(ctx, func() error { return rs.work(ctx, s, current) })
 	if err != nil && ctx.Err() != nil {
-		rs.setState(s, now, 0, true)
+		rs.setState(s, current, 0, true)
 	}
 	return s.handleReadResult(ctx, err)
 }
 
-func (rs *resultSubscriber) work(ctx context.Context, s *Subscription, now state) error {
-	switch now {
+func (rs *resultSubscriber) work(ctx context.Context, s *Subscription, current state) error {
+	switch current {
 	case resuming:
 		return rs.resume(ctx, s)
 	case loading:

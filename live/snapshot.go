@@ -190,16 +190,16 @@ func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 		}
 		r.rowsRead++
 		r.sub.snap.choice.budget--
-		goOn, found := true, false
+		more, found := true, false
 		rec, found, err = r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
 		if err == nil && found && rec.Seq >= r.expiredBelow {
 			im.set(rec.Seq, nil, &rec)
-			goOn, err = r.visitMatch(rows.PK(), &im, visit)
+			more, err = r.visitMatch(rows.PK(), &im, visit)
 		}
 		switch {
 		case err != nil:
 			return nil, err
-		case goOn && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
+		case more && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
 			!r.work.hasLargeRows():
 		default:
 			return boundAfter(rows.PK(), span.Reverse), nil

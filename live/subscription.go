@@ -257,23 +257,23 @@ func (s *Subscription) fillOutput(ctx context.Context, most int) error {
 		return s.resultSub.fillOutput(ctx, s)
 	}
 	s.shard.mu.Lock()
-	now := s.state
+	current := s.state
 	switch {
-	case now == ended:
+	case current == ended:
 		s.emitEndLocked()
-	case now == live && len(s.out) == 0:
+	case current == live && len(s.out) == 0:
 		s.dequeueLocked(most)
 		if s.visible.needsResync() {
 			s.group.leaveLive(s)
-			now, s.state = lagging, lagging
+			current, s.state = lagging, lagging
 			s.restartLocked(StateNotKept)
 		}
 	}
 	s.shard.mu.Unlock()
-	if len(s.out) > 0 || now == waiting || now == live || now == ended {
+	if len(s.out) > 0 || current == waiting || current == live || current == ended {
 		return nil
 	}
-	return s.read(ctx, now, most)
+	return s.read(ctx, current, most)
 }
 
 // dequeueLocked moves up to most events from the backlog to s.out, and skips those
