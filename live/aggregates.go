@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // aggregates maintains the result of an aggregate query, with or without GROUP
@@ -61,7 +60,7 @@ func (m *aggregates) maintain(
 	if err != nil {
 		return nil, false, err
 	}
-	return m.entries(rr.hub), false, m.tooLarge(rr.hub)
+	return m.entries(), false, m.tooLarge(rr.hub)
 }
 
 func (m *aggregates) tooLarge(h *Hub) error {
@@ -76,7 +75,7 @@ func (m *aggregates) tooLarge(h *Hub) error {
 
 // entries returns the result's rows, one per bucket. With GROUP BY, it first
 // removes the empty buckets.
-func (m *aggregates) entries(h *Hub) []*entry {
+func (m *aggregates) entries() []*entry {
 	total := len(m.query.Groups.Keys) == 0
 	if !total {
 		m.list = slices.DeleteFunc(m.list, func(b *bucket) bool {
@@ -121,7 +120,7 @@ func (m *aggregates) updateEntry(b *bucket) {
 		}
 	}
 	b.changed = false
-	if b.entry != nil && equal(b.entry.row, now) {
+	if b.entry != nil && slices.Equal(b.entry.row, now) {
 		return
 	}
 	e := &entry{id: string(appendKeys(nil, b.keys)), row: now}
@@ -233,10 +232,26 @@ func (m *aggregates) findExtremes(ctx context.Context, rr *resultRead) error {
 	return nil
 }
 
-// update applies the changes after since. It returns false if history has been
-// trimmed or redacted, or a scan would be cheaper; the caller must then call build.
-func (m *aggregates) update(
-	ctx context.Context, rr *resultRead, since clock.Seq,
+// update applies the changes after since. It returns false if that is impossible or
+// a scan would be cheaper; the caller must then call build.
+func (m *aggregates) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
+	most := m.rows + rr.hub.opts.ScanRows
+	return rr.forEachChange(ctx, since, most, func(im *images, was, is bool) error {
+		if was {
+			m.count(im.before, false)
+		}
+		if is {
+			return m.add(rr, im.after)
+		}
+		return nil
+	})
+}
+
+// forEachChange calls visit for each change after since, with whether its row
+// matches the query before and after. It returns false if history has been trimmed
+// or redacted, or has more than most changes.
+func (rr *resultRead) forEachChange(
+	ctx context.Context, since clock.Seq, most int, visit func(im *images, was, is bool) error,
 ) (ok bool, err error) {
 	if ok, err := rr.hasHistory(since); err != nil || !ok {
 		return false, err
@@ -244,45 +259,23 @@ func (m *aggregates) update(
 	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	im := rr.images()
-	most := m.rows + rr.hub.opts.ScanRows
 	for n := 1; changes.Next(); n++ {
-		if n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
+		if n > most || n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
-		if n > most {
-			return false, nil
+		rr.rowsRead++
+		if err := im.loadChange(changes, rr.query.Table); err != nil {
+			return false, err
 		}
-		if err := m.applyChange(rr, changes, &im); err != nil || im.hasRedactedAuthor(rr.query.Table) {
+		was, is, err := im.matches(rr.query)
+		if err == nil {
+			err = visit(&im, was, is)
+		}
+		if err != nil || im.hasRedactedAuthor(rr.query.Table) {
 			return false, err
 		}
 	}
 	return true, changes.Err()
-}
-
-// matchChange decodes the current change, and reports whether its row matches before and after.
-func (rr *resultRead) matchChange(changes *table.Changes, im *images) (was, is bool, err error) {
-	rr.rowsRead++
-	if err = im.loadChange(changes, rr.query.Table); err == nil {
-		was, err = matches(rr.query, im.old, im.before)
-	}
-	if err == nil {
-		is, err = matches(rr.query, im.new, im.after)
-	}
-	return was, is, err
-}
-
-func (m *aggregates) applyChange(rr *resultRead, changes *table.Changes, im *images) error {
-	was, is, err := rr.matchChange(changes, im)
-	if err != nil {
-		return err
-	}
-	if was {
-		m.count(im.before, false)
-	}
-	if is {
-		return m.add(rr, im.after)
-	}
-	return nil
 }
 
 func (rr *resultRead) forEachMatch(

@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -40,7 +41,8 @@ func (r *storeRead) conflate(ctx context.Context, most int) error {
 	if err != nil {
 		return err
 	}
-	c := &conflation{storeRead: r, held: s.held, expired: expired}
+	c := &conflation{storeRead: r, expired: expired,
+		builder: eventBuilder{query: r.query, needsRowKeys: true, held: s.held}}
 	if s.round != nil {
 		c.conflationRound = *s.round
 	} else {
@@ -53,9 +55,9 @@ func (r *storeRead) conflate(ctx context.Context, most int) error {
 	if err != nil {
 		return err
 	}
-	if whole && c.held != nil {
-		c.held.Commit, c.held.Seq = true, c.goal
-		c.events, c.held = append(c.events, c.held), nil
+	if whole && c.builder.held != nil {
+		c.builder.held.Seq = c.goal
+		c.events = c.builder.flush(c.events)
 	}
 	for _, e := range c.events {
 		s.emit(e)
@@ -64,7 +66,7 @@ func (r *storeRead) conflate(ctx context.Context, most int) error {
 		s.restart(StateNotKept)
 		return nil
 	}
-	s.held, s.round = c.held, &c.conflationRound
+	s.held, s.round = c.builder.held, &c.conflationRound
 	s.shard.mu.Lock()
 	s.conflated += c.superseded
 	s.shard.mu.Unlock()
@@ -81,8 +83,8 @@ type conflation struct {
 	*storeRead
 	conflationRound
 	events     []*Event
-	held       *Event // the latest event, marked Commit if it is the round's last
-	superseded uint64 // changes skipped because the same row changed again
+	builder    eventBuilder // treats the whole round as one commit
+	superseded uint64       // changes skipped because the same row changed again
 	expired    []expiredRow
 }
 
@@ -111,14 +113,10 @@ func (c *conflation) hadAtBase(x *expiredRow) bool {
 
 // addChanges processes the changes after c.pos, and reports whether it has reached c.goal.
 func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err error) {
-	opts := &c.sub.hub.opts
+	opts := &c.hub.opts
 	im := c.images()
 	changes := c.rows.Changes(ctx, c.view, c.user, c.pos)
-	defer func() {
-		if closed := changes.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, changes.Close()) }()
 	size := 0
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
@@ -133,9 +131,7 @@ func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err 
 			return false, err
 		}
 		c.pos = entry.Seq
-		if c.held != nil {
-			size += c.held.size
-		}
+		size += c.builder.held.memorySize()
 		if n >= opts.ScanRows || len(c.events) >= most || size >= opts.TakeBytes ||
 			c.work.hasLargeRows() {
 			return false, nil
@@ -183,31 +179,12 @@ func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entr
 
 func (c *conflation) addEvent(
 	im *images, seq clock.Seq, pk []byte, old, new *row.Record, expired bool,
-) error {
+) (err error) {
 	im.set(seq, old, new)
-	im.expired = expired
-	e, err := eventOf(c.query, im)
+	im.pk, im.expired = pk, expired
+	c.events, err = c.builder.add(c.events, im, false)
 	if err == nil && im.hasRedactedAuthor(c.query.Table) {
 		return errTrimmed
 	}
-	if err != nil || e == nil {
-		return err
-	}
-	if e.Type == Update && im.respellsKey(c.query) {
-		var removal *Event
-		if removal, e, err = splitUpdate(c.query, im, e); err != nil {
-			return err
-		}
-		c.hold(removal, pk)
-	}
-	c.hold(e, pk)
-	return nil
-}
-
-func (c *conflation) hold(e *Event, pk []byte) {
-	e.setID(pk)
-	if c.held != nil {
-		c.events = append(c.events, c.held)
-	}
-	c.held = e
+	return err
 }

@@ -172,14 +172,7 @@ func (c *eventBuilder) flush(out []*Event) []*Event {
 // eventOf returns the event that the change in im causes for q. It returns nil if
 // the row matches neither before nor after, or if no projected column changed.
 func eventOf(q *predicate.Query, im *images) (*Event, error) {
-	if err := im.load(q.Table); err != nil {
-		return nil, err
-	}
-	was, err := matches(q, im.old, im.before)
-	if err != nil {
-		return nil, err
-	}
-	is, err := matches(q, im.new, im.after)
+	was, is, err := im.matches(q)
 	if err != nil || !was && !is {
 		return nil, err
 	}
@@ -222,7 +215,7 @@ func newEvent(p projectedChange, im *images) *Event {
 		}
 		e.setOld(q, im.before, old, nil)
 	default:
-		if e.unchanged = equal(old, now); e.unchanged && !im.oldMayHaveExpired(q.Table.TTL) {
+		if e.unchanged = slices.Equal(old, now); e.unchanged && !im.oldMayHaveExpired(q.Table.TTL) {
 			return nil
 		}
 		e.Type = Update
@@ -252,6 +245,17 @@ func (im *images) oldMayHaveExpired(ttl time.Duration) bool {
 	return im.old.Seq < clock.ExpiredBelow(im.seq.Time().Add(time.Second), ttl)
 }
 
+// matches reports whether the row matches q before and after the change.
+func (im *images) matches(q *predicate.Query) (was, is bool, err error) {
+	if err = im.load(q.Table); err == nil {
+		was, err = matches(q, im.old, im.before)
+	}
+	if err == nil {
+		is, err = matches(q, im.new, im.after)
+	}
+	return was, is, err
+}
+
 func matches(q *predicate.Query, r *row.Record, vals []value.Value) (bool, error) {
 	if r == nil {
 		return false, nil
@@ -264,15 +268,6 @@ func project(q *predicate.Query, rec *row.Record, vals []value.Value) ([]value.V
 	projected, err := q.Project(make([]value.Value, 0, len(q.Columns)), vals)
 	detachFrom(rec, projected)
 	return projected, err
-}
-
-func equal(a, b []value.Value) bool {
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return len(a) == len(b)
 }
 
 // setOld sets e.Old to the primary key and the previous values of the projected

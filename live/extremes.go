@@ -2,12 +2,10 @@ package live
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -73,23 +71,8 @@ func (m *extremes) offer(rr *resultRead, i int, vals []value.Value) {
 
 // update applies the changes after since. It returns false if history has been
 // trimmed or redacted, or has more than ScanRows changes.
-func (m *extremes) update(
-	ctx context.Context, rr *resultRead, since clock.Seq,
-) (ok bool, err error) {
-	if ok, err := rr.hasHistory(since); err != nil || !ok {
-		return false, err
-	}
-	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
-	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := rr.images()
-	for n := 1; changes.Next(); n++ {
-		if n > rr.hub.opts.ScanRows || n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
-			return false, ctx.Err()
-		}
-		was, is, err := rr.matchChange(changes, &im)
-		if err != nil || im.hasRedactedAuthor(rr.query.Table) {
-			return false, err
-		}
+func (m *extremes) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
+	return rr.forEachChange(ctx, since, rr.hub.opts.ScanRows, func(im *images, was, is bool) error {
 		for i, cell := range rr.query.Groups.Cells {
 			if was && !m.values[i].IsNull() && !im.before[cell.From].IsNull() &&
 				value.Compare(im.before[cell.From], m.values[i]) == 0 {
@@ -99,6 +82,6 @@ func (m *extremes) update(
 				m.offer(rr, i, im.after)
 			}
 		}
-	}
-	return true, nil
+		return nil
+	})
 }

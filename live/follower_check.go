@@ -1,6 +1,8 @@
 package live
 
 import (
+	"slices"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -32,10 +34,5 @@ func wellFormed(f Follower, m Message) bool {
 }
 
 func haveWidth(rows [][]value.Value, columns []result.Column) bool {
-	for _, row := range rows {
-		if len(row) != len(columns) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(rows, func(r []value.Value) bool { return len(r) != len(columns) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
 // Hub fans committed changes out to subscriptions. It is safe for concurrent use and
@@ -297,10 +298,20 @@ func (h *Hub) EndOwners(id ident.ShardID, has func(ident.UserID) bool) int {
 // EndChanged calls now for the tables of each subscription, and ends the subscription
 // if now returns a non-empty reason. It returns how many it ended.
 func (h *Hub) EndChanged(now func(*ddl.Table) EndReason) int {
+	return endChanged(h, (*predicate.Query).Follows, now)
+}
+
+// endChanged ends each subscription for which now returns a reason for one of
+// its query's tables or views, which sources lists. It returns how many it ended.
+func endChanged[T any](h *Hub, sources func(*predicate.Query) []T, now func(T) EndReason) int {
 	n := 0
 	for _, s := range h.all() {
-		for _, t := range s.tables() {
-			if why := now(t); why != "" {
+		q := s.query()
+		if q == nil {
+			continue
+		}
+		for _, source := range sources(q) {
+			if why := now(source); why != "" {
 				s.Close(why)
 				n++
 				break

@@ -94,11 +94,10 @@ func (m *incremental) scanHistory(
 	ctx context.Context, rr *resultRead, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
 ) (ok bool, err error) {
 	opts := &rr.hub.opts
-	part, ok := opts.Source.Partition(t, rr.shard)
-	if !ok {
-		return false, errTableDropped
+	rows, err := rr.openTable(t)
+	if err != nil {
+		return false, err
 	}
-	rows := table.Table{Part: part, Cold: opts.Cold}
 	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || since < floor {
 		return false, err
 	}

@@ -16,7 +16,7 @@ type computedRow struct {
 }
 
 func (r computedRow) storedIn(e *entry) bool {
-	return e.sort == r.sort && equal(e.row, r.values) && equal(e.routeKeys, r.keys)
+	return e.sort == r.sort && slices.Equal(e.row, r.values) && slices.Equal(e.routeKeys, r.keys)
 }
 
 // rowCollector turns computed rows into entries, and reuses the entries of unchanged rows.

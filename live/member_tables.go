@@ -52,9 +52,7 @@ func (s *Subscription) MemberChanged(user ident.UserID) {
 		}
 	}
 	s.shard.mu.Unlock()
-	for _, other := range wake {
-		other.notify()
-	}
+	notifyEach(wake)
 }
 
 // touchLocked marks the result as outdated by the commits up to applied.

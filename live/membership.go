@@ -52,9 +52,7 @@ func (s *Subscription) rerunWithNewRole() {
 	r.paused, s.resultSub.roleChanged = false, true
 	wake := r.markSubscribersLocked(nil)
 	s.shard.mu.Unlock()
-	for _, other := range wake {
-		other.notify()
-	}
+	notifyEach(wake)
 }
 
 func (h *Hub) subscriptionsOfMember(
@@ -127,20 +125,8 @@ func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 //
 // The membership change must already be in the published view.
 func (h *Hub) Regroup(s ident.ShardID, user ident.UserID) {
-	sh := h.shard(s)
-	if sh == nil {
-		return
-	}
-	none := ident.GroupID(user).Owner()
-	var subs []*Subscription
-	sh.mu.Lock()
-	for k, g := range sh.groups {
-		if k.feed.user == none {
-			subs = append(subs, g.subs...)
-		}
-	}
-	sh.mu.Unlock()
-	for _, s := range subs {
+	// Such a subscription is registered under a group with the user's own id.
+	for _, s := range h.subscriptionsOfMember(s, ident.GroupID(user).Owner(), "") {
 		s.regroup.Store(true)
 		s.notify()
 	}

@@ -43,9 +43,6 @@ type ownerRows struct {
 	user ident.UserID
 }
 
-func (rr *resultRead) ownerRows() ownerRows { return ownerRows{rr.rows, rr.view, rr.user} }
-func (r *storeRead) ownerRows() ownerRows   { return ownerRows{r.rows, r.view, r.user} }
-
 // usablePath returns path if its indexes are complete in the view v. Otherwise,
 // or if path is nil, it returns a scan of the query's primary key range.
 func usablePath(
@@ -154,7 +151,7 @@ func (rr *resultRead) open(
 	ctx context.Context, path *predicate.Path, wanted int,
 ) (rowIterator, error) {
 	if path.Branches != nil {
-		keys := keyList{ownerRows: rr.ownerRows(),
+		keys := keyList{ownerRows: rr.ownerRows,
 			span: table.Span{Reverse: path.Reverse}, most: rr.hub.opts.ScanRows}
 		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, err
@@ -163,7 +160,7 @@ func (rr *resultRead) open(
 			return keys.open(ctx, true, wanted), nil
 		}
 	}
-	return rr.ownerRows().openPath(ctx, path, wanted), nil
+	return rr.openPath(ctx, path, wanted), nil
 }
 
 // scanMatches calls visit for the rows of a path that match the query, until

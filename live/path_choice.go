@@ -140,7 +140,7 @@ func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted
 	if hasChoice(path) {
 		race := pathRace{maxUnion: rr.hub.opts.ScanRows}
 		defer func() { err = errors.Join(err, race.close()) }()
-		if err := race.start(ctx, rr.ownerRows(), path, nil); err != nil {
+		if err := race.start(ctx, rr.ownerRows, path, nil); err != nil {
 			return err
 		}
 		path = nil
@@ -175,7 +175,7 @@ type pageChoice struct {
 func (r *storeRead) choosePath(ctx context.Context, span table.Span, wanted int) (
 	_ *predicate.Path, err error,
 ) {
-	choice, most := &r.sub.snap.choice, r.sub.hub.opts.ScanRows
+	choice, most := &r.sub.snap.choice, r.hub.opts.ScanRows
 	if !hasChoice(r.query.Path) {
 		*choice = pageChoice{path: r.query.Path, budget: math.MaxInt}
 	}
@@ -184,7 +184,7 @@ func (r *storeRead) choosePath(ctx context.Context, span table.Span, wanted int)
 	}
 	race := pathRace{maxUnion: most}
 	defer func() { err = errors.Join(err, race.close()) }()
-	if err := race.start(ctx, r.ownerRows(), r.query.Path, &span); err != nil {
+	if err := race.start(ctx, r.ownerRows, r.query.Path, &span); err != nil {
 		return nil, err
 	}
 	ordered := slices.DeleteFunc(slices.Clone(race.counters), func(c *keyCounter) bool {

@@ -66,12 +66,8 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	for _, s := range finished {
 		h.unregister(s)
 	}
-	for _, s := range wake {
-		s.notify()
-	}
-	for _, s := range outdated {
-		s.notify()
-	}
+	notifyEach(wake)
+	notifyEach(outdated)
 }
 
 // collectJobs advances sh.published, records expired rows, and returns a job for

@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -38,26 +37,41 @@ const yieldEvery = 8
 // history. The subscriber then receives a Resync.
 var errUnknownCursor = errors.New("live: the cursor does not belong to this history")
 
-// storeRead is the state of one Poll's or Trace's read of the store. It holds a
-// view until it is closed.
-type storeRead struct {
-	sub          *Subscription
+// tableRead is one read of the rows that a query subscribes to. It holds a view
+// until it is closed.
+type tableRead struct {
+	ownerRows
+	hub          *Hub
 	query        *predicate.Query
-	user         ident.UserID
-	rows         table.Table
-	view         *store.View
 	applied      clock.Seq // the view contains the shard's commits up to this seq
 	expiredBelow clock.Seq // rows with a lower seq have expired
-
-	work     workspace
-	rowsRead int64 // stored rows and changes read so far
+	work         workspace // charged for temporary memory
+	rowsRead     int64     // rows and changes read, apart from those the query engine reads
 }
 
-func (r *storeRead) images() images {
-	return images{source: r.sub.hub.opts.Source, work: &r.work, owner: r.user}
+// storeRead is a tableRead for one subscription's Poll or Trace.
+type storeRead struct {
+	tableRead
+	sub *Subscription
 }
 
-func (r *storeRead) close() {
+func (r *tableRead) openView(h *Hub, shard ident.ShardID, g *queryGroup) error {
+	part, ok := h.opts.Source.Partition(g.query.Table, shard)
+	if !ok {
+		return errTableDropped
+	}
+	r.hub, r.query, r.user = h, g.query, g.key.feed.user
+	r.rows = table.Table{Part: part, Cold: h.opts.Cold}
+	r.view, r.applied = h.opts.Source.View(shard)
+	r.expiredBelow = clock.ExpiredBelow(h.opts.Now(), g.query.Table.TTL)
+	return nil
+}
+
+func (r *tableRead) images() images {
+	return images{source: r.hub.opts.Source, work: &r.work, owner: r.user}
+}
+
+func (r *tableRead) close() {
 	r.work.close()
 	r.view.Release()
 }
@@ -164,17 +178,11 @@ func (s *Subscription) readState(ctx context.Context, current state, most int, u
 
 // openRead starts a read on the current view. The caller must close it.
 func (s *Subscription) openRead(ctx context.Context) (*storeRead, error) {
-	source, t := s.hub.opts.Source, s.group.query.Table
-	part, ok := source.Partition(t, s.shard.id)
-	if !ok {
-		return nil, errTableDropped
+	r := &storeRead{sub: s}
+	if err := r.openView(s.hub, s.shard.id, s.group); err != nil {
+		return nil, err
 	}
-	g := s.group
-	r := &storeRead{sub: s, user: g.key.feed.user,
-		rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
-	r.query = r.work.open(ctx, s, g.query)
-	r.view, r.applied = source.View(s.shard.id)
-	r.expiredBelow = clock.ExpiredBelow(s.hub.opts.Now(), t.TTL)
+	r.query = r.work.open(ctx, s, r.query)
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	if s.shard.firstViewSeq == 0 {

@@ -70,14 +70,10 @@ func (r *storeRead) newProgress(pos clock.Seq) *replayProgress {
 // replayChanges passes the changes after p.pos to p.builder, until it has built
 // most events or reached a limit on reading.
 func (r *storeRead) replayChanges(ctx context.Context, p *replayProgress, most int) (err error) {
-	opts := &r.sub.hub.opts
+	opts := &r.hub.opts
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, p.pos)
-	defer func() {
-		if closed := changes.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, changes.Close()) }()
 	bytes := 0
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
@@ -250,11 +246,7 @@ func (r *storeRead) commitStart(ctx context.Context, from clock.Seq) (start cloc
 	it := r.view.Scan(r.rows.Part, store.Range{
 		Lo: row.ChangeKey(r.user, 0), Hi: row.ChangeKey(r.user, from+1), Reverse: true,
 	})
-	defer func() {
-		if closed := it.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, it.Close()) }()
 	inside := false
 	for n := 1; it.Next(); n++ {
 		if n%checkContextEvery == 0 && ctx.Err() != nil {
@@ -296,11 +288,7 @@ func (r *storeRead) commitHasMoreEvents(ctx context.Context, seq clock.Seq) (mor
 	p := r.newProgress(seq)
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, seq)
-	defer func() {
-		if closed := changes.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, changes.Close()) }()
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()

@@ -118,7 +118,7 @@ func (r *rerunCollector) add(row []value.Value) error {
 	}
 	r.identify(row)
 	e := r.before[string(r.id)]
-	if e == nil || !equal(e.row, row) {
+	if e == nil || !slices.Equal(e.row, row) {
 		e = &entry{id: string(r.id), row: slices.Clone(row)}
 		if err := e.adopt(r.query, r.memory); err != nil {
 			return err

@@ -17,8 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
-	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // If a query only filters and projects rows, each changed row maps directly to an
@@ -61,7 +59,7 @@ type entry struct {
 	sweep uint64
 }
 
-func (e *entry) same(o *entry) bool { return e == o || e.id == o.id && equal(e.row, o.row) }
+func (e *entry) same(o *entry) bool { return e == o || e.id == o.id && slices.Equal(e.row, o.row) }
 
 const unlimited = math.MaxInt
 
@@ -87,7 +85,6 @@ type materializedResult struct {
 	shard *shard
 	group *queryGroup
 	query *predicate.Query
-	user  ident.UserID
 	diff  differ
 	skip  int // leading entries hidden by OFFSET
 	size  int // entries that a subscriber sees before any LoadOlder
@@ -125,8 +122,8 @@ type materializedResult struct {
 }
 
 func newResult(h *Hub, sh *shard, g *queryGroup) *materializedResult {
-	r := &materializedResult{hub: h, shard: sh, group: g, query: g.query, user: g.key.feed.user,
-		size: unlimited, updateLock: make(chan struct{}, 1), diff: newDiffer(g.query)}
+	r := &materializedResult{hub: h, shard: sh, group: g, query: g.query, size: unlimited,
+		updateLock: make(chan struct{}, 1), diff: newDiffer(g.query)}
 	r.maintainer = r.newMaintainer()
 	if w := g.query.Window; w != nil {
 		r.skip, r.size = w.Offset, w.Limit
@@ -305,9 +302,7 @@ func (r *materializedResult) notifyAll() {
 	r.shard.mu.Lock()
 	wake := r.markSubscribersLocked(nil)
 	r.shard.mu.Unlock()
-	for _, s := range wake {
-		s.notify()
-	}
+	notifyEach(wake)
 }
 
 func (r *materializedResult) setVersion(seq clock.Seq, entries []*entry, more bool) {
@@ -411,21 +406,11 @@ func (r *materializedResult) makeEvents(
 	return events, nil
 }
 
-// resultRead is one read of the store for a materialized result. It holds a view
-// until it is closed.
+// resultRead is a tableRead for a materialized result.
 type resultRead struct {
-	hub          *Hub
-	query        *predicate.Query
-	user         ident.UserID
-	shard        ident.ShardID
-	rows         table.Table // the stored rows of query.Table
-	view         *store.View
-	applied      clock.Seq       // the view contains the shard's commits up to this seq
-	expiredBelow clock.Seq       // rows of query.Table with a lower seq have expired
-	memory       *memory.Account // charged for new entries
-	work         workspace       // charged for temporary memory; set only by openFor
-
-	rowsRead int64 // excludes the rows that the query engine reads
+	tableRead
+	shard  ident.ShardID
+	memory *memory.Account // charged for new entries
 
 	rerun   *predicate.Rerun // runs the whole statement of a re-evaluated query
 	members memberChanges    // members that changed since the previous update
@@ -450,25 +435,11 @@ func (r *materializedResult) openFor(ctx context.Context, s *Subscription) (*res
 	return rr, err
 }
 
-func (rr *resultRead) images() images {
-	return images{source: rr.hub.opts.Source, work: &rr.work, owner: rr.user}
-}
-
-func (rr *resultRead) close() {
-	rr.work.close()
-	rr.view.Release()
-}
-
 func (r *materializedResult) open() (*resultRead, error) {
-	source, t := r.hub.opts.Source, r.query.Table
-	part, ok := source.Partition(t, r.shard.id)
-	if !ok {
-		return nil, errTableDropped
+	rr := &resultRead{shard: r.shard.id, memory: &r.memory}
+	if err := rr.openView(r.hub, r.shard.id, r.group); err != nil {
+		return nil, err
 	}
-	rr := &resultRead{hub: r.hub, query: r.query, user: r.user, shard: r.shard.id, memory: &r.memory,
-		rows: table.Table{Part: part, Cold: r.hub.opts.Cold}}
-	rr.view, rr.applied = source.View(r.shard.id)
-	rr.expiredBelow = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)
 	return rr, nil
 }
 

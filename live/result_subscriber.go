@@ -88,7 +88,7 @@ func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) er
 	s.shard.mu.Lock()
 	size, older := rs.size, rs.olderWanted
 	s.shard.mu.Unlock()
-	d, err := rs.result.deltaFor(ctx, s, rs.version, size, extendedSize(size, older))
+	d, err := rs.result.deltaFor(ctx, s, rs.version, size, addSaturating(size, older))
 	if err != nil {
 		return err
 	}
@@ -105,13 +105,6 @@ func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) er
 	}
 	rs.setState(s, liveResult, d.pos, false)
 	return nil
-}
-
-func extendedSize(size, by int) int {
-	if size == unlimited {
-		return unlimited
-	}
-	return size + by
 }
 
 // emitOlderRows emits a Batch of up to older rows that follow the subscriber's

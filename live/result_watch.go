@@ -71,25 +71,22 @@ func (sh *shard) markOutdated(
 	return wake
 }
 
-// tables returns the tables whose changes affect the subscription, or nil if it
-// has not joined a query group.
-func (s *Subscription) tables() []*ddl.Table {
+// query returns the subscription's query, or nil while Subscribe is still adding it.
+func (s *Subscription) query() *predicate.Query {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	if s.group == nil {
 		return nil
 	}
-	return s.group.query.Follows()
+	return s.group.query
 }
 
 func (s *Subscription) watchesTable(t ident.TableID) bool {
 	if s.table == t || s.resultSub == nil {
 		return s.table == t
 	}
-	s.shard.mu.Lock()
-	defer s.shard.mu.Unlock()
-	return s.group != nil && slices.ContainsFunc(s.group.query.Follows(),
-		func(f *ddl.Table) bool { return f.ID == t })
+	q := s.query()
+	return q != nil && slices.ContainsFunc(q.Follows(), func(f *ddl.Table) bool { return f.ID == t })
 }
 
 func isCompiled(q *predicate.Query) bool {

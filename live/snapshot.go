@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -105,7 +106,7 @@ func (r *storeRead) seekLastRows(ctx context.Context) error {
 // readPage reads rows in key order, and emits a batch once it is full or the rows
 // end. A partial page is saved for the next Poll.
 func (r *storeRead) readPage(ctx context.Context) error {
-	snap, opts := r.sub.snap, &r.sub.hub.opts
+	snap, opts := r.sub.snap, &r.hub.opts
 	p := *snap
 	span := table.Span{Lo: r.query.Lo, Hi: r.query.Hi}
 	if snap.next != nil {
@@ -177,11 +178,7 @@ func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if closed := rows.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, rows.Close()) }()
 	im := r.images()
 	var rec row.Record
 	for n := 1; rows.Next(); n++ {
@@ -199,7 +196,7 @@ func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 		switch {
 		case err != nil:
 			return nil, err
-		case more && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
+		case more && n < r.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
 			!r.work.hasLargeRows():
 		default:
 			return boundAfter(rows.PK(), span.Reverse), nil

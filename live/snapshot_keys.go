@@ -31,10 +31,10 @@ func (r *storeRead) openSpan(ctx context.Context, span table.Span, wanted int) (
 		return nil, nil, err
 	}
 	if path.Index == nil && path.Branches == nil {
-		return r.ownerRows().openPath(ctx, clipPath(path, span), 0), nil, nil
+		return r.openPath(ctx, clipPath(path, span), 0), nil, nil
 	}
 	if snap := r.sub.snap; !snap.fullScan {
-		keys := keyList{ownerRows: r.ownerRows(), span: span, most: r.sub.hub.opts.ScanRows}
+		keys := keyList{ownerRows: r.ownerRows, span: span, most: r.hub.opts.ScanRows}
 		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, nil, err
 		}

@@ -12,26 +12,7 @@ import (
 // EndChangedViews calls now for the SQL views that each subscription reads, and ends
 // the subscription if now returns a non-empty reason. It returns how many it ended.
 func (h *Hub) EndChangedViews(now func(*ddl.View) EndReason) int {
-	n := 0
-	for _, s := range h.all() {
-		for _, v := range s.views() {
-			if why := now(v); why != "" {
-				s.Close(why)
-				n++
-				break
-			}
-		}
-	}
-	return n
-}
-
-func (s *Subscription) views() []*ddl.View {
-	s.shard.mu.Lock()
-	defer s.shard.mu.Unlock()
-	if s.group == nil {
-		return nil
-	}
-	return s.group.query.Views
+	return endChanged(h, func(q *predicate.Query) []*ddl.View { return q.Views }, now)
 }
 
 func sameViews(a, b *predicate.Query) bool {

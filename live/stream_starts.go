@@ -58,7 +58,7 @@ func (l *startList) missingBelow(f feedKey, cursor clock.Seq) (expired clock.Seq
 // read, lacks the rows that have expired by now.
 func (r *storeRead) recordSnapshotStart(seq clock.Seq) {
 	ttl := r.query.Table.TTL
-	now := r.sub.hub.opts.Now()
+	now := r.hub.opts.Now()
 	if at := r.applied.Time(); at.After(now) { // expiry follows the commits' clock, if it is ahead
 		now = at
 	}

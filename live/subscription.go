@@ -496,16 +496,21 @@ func (s *Subscription) failLocked(err error) {
 	switch {
 	case errors.Is(err, errSchemaChanged):
 		s.endLocked(SchemaChanged, nil)
-		return
 	case errors.As(err, &gone):
 		s.endLocked(gone.Reason, nil)
-		return
+	default:
+		s.endLocked(Failed, err)
 	}
-	s.endLocked(Failed, err)
 }
 
 func (s *Subscription) notify() {
 	if s.wakeup != nil {
 		s.wakeup()
+	}
+}
+
+func notifyEach(subs []*Subscription) {
+	for _, s := range subs {
+		s.notify()
 	}
 }

@@ -207,9 +207,7 @@ func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 // the seq of the row's next change, or 0 if there is none.
 func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, error) {
 	step := Step{Seq: after.Seq, Op: Update}
-	if before != nil {
-		before = unlessDeleted(before)
-	}
+	before = unlessDeleted(before)
 	switch {
 	case after.Deleted:
 		step.Op = Delete

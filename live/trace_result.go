@@ -114,13 +114,7 @@ func (t *tracer) affectedEntries() (ids []string, concerns bool, err error) {
 	if r.query.Rerun != nil {
 		return nil, true, nil
 	}
-	if err := t.im.load(r.query.Table); err != nil {
-		return nil, false, err
-	}
-	if t.was, err = matches(r.query, t.im.old, t.im.before); err != nil {
-		return nil, false, err
-	}
-	if t.is, err = matches(r.query, t.im.new, t.im.after); err != nil {
+	if t.was, t.is, err = t.im.matches(r.query); err != nil {
 		return nil, false, err
 	}
 	if t.is {
