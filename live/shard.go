@@ -98,7 +98,11 @@ func newShard(id ident.ShardID) *shard {
 func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if s.state == ended {
+	if s.state == ended { // Subscribe still returns s, whose methods need its query
+		s.group = &queryGroup{query: q}
+		if s.resultSub != nil {
+			s.resultSub.result = &materializedResult{query: q}
+		}
 		return
 	}
 	fk := feedKey{q.Table.ID, u}

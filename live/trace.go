@@ -97,7 +97,7 @@ func (l *deliveryLog) find(seq clock.Seq) (at time.Time, reaches bool) {
 // an empty Op reports whether the row or its group is in the result.
 func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) ([]Step, error) {
 	s, ok := h.Get(id)
-	if !ok {
+	if !ok || s.query() == nil {
 		return nil, fault.New(fault.NotFound, "live query %q does not exist", id)
 	}
 	if s.reader {
