@@ -83,7 +83,7 @@ type conflation struct {
 	*storeRead
 	conflationRound
 	events     []*Event
-	builder    eventBuilder // treats the whole round as one commit
+	builder    eventBuilder // holds back the round's last event, to mark it Commit
 	superseded uint64       // changes skipped because the same row changed again
 	expired    []expiredRow
 }

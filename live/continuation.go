@@ -65,7 +65,7 @@ func rowsStayValid(before, now *predicate.Query) bool {
 // exactly that point. The zero value means that it has received nothing.
 type Known struct {
 	Version ident.SchemaVersion `json:"version,omitempty"` // schema version of the columns, or 0
-	Cursor  clock.Seq           `json:"cursor,omitempty"`  // 0 for none
+	Cursor  clock.Seq           `json:"cursor,omitempty"`  // seq to resume after, or 0
 	// Last is the seq of the last change received. In the middle of a commit, it is
 	// greater than Cursor.
 	Last clock.Seq `json:"last,omitempty"`

@@ -49,7 +49,7 @@ type incremental struct {
 	capacity    int // maximum number of stored rows
 
 	rows      []*entry   // shared with versions, so never modified
-	digests   rowDigests // summarizes rows; empty after a whole run, until the next update
+	digests   rowDigests // summarizes rows; built on demand by the next incremental update
 	truncated bool
 	boundary  string
 

@@ -9,7 +9,7 @@ import (
 // update searches it instead of the entries, each of which would cost several cache misses.
 type rowDigests struct {
 	rows []rowDigest
-	keys []uint32 // for each row, the hash of its key for each route
+	keys []uint32 // the hashes of each row's entry.routeKeys, concatenated
 }
 
 type rowDigest struct {

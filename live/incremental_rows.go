@@ -12,7 +12,7 @@ import (
 type computedRow struct {
 	values []value.Value
 	sort   string
-	keys   []value.Value // one encoded key for each route
+	keys   []value.Value // the encoded keys by which changes find this row
 }
 
 func (r computedRow) storedIn(e *entry) bool {
@@ -21,7 +21,7 @@ func (r computedRow) storedIn(e *entry) bool {
 
 // rowCollector turns computed rows into entries, and reuses the entries of unchanged rows.
 type rowCollector struct {
-	glance   *resultRead
+	read     *resultRead
 	query    *predicate.Query
 	previous map[string]*entry // the entries that may be reused, by id
 	repeats  map[string]int    // number of collected rows with each identity
@@ -31,7 +31,7 @@ type rowCollector struct {
 
 func newRowCollector(rr *resultRead, q *predicate.Query, previous []*entry) *rowCollector {
 	c := &rowCollector{
-		glance:   rr,
+		read:     rr,
 		query:    q,
 		previous: make(map[string]*entry, len(previous)),
 		repeats:  make(map[string]int, len(previous)),
@@ -52,7 +52,7 @@ func (c *rowCollector) add(row computedRow) error {
 		n, values := len(row.values), slices.Concat(row.values, row.keys)
 		e = &entry{id: string(c.id), repeat: repeat, sort: row.sort,
 			row: values[:n:n], routeKeys: values[n:]}
-		if err := e.adopt(q, c.glance.memory); err != nil {
+		if err := e.adopt(q, c.read.memory); err != nil {
 			return err
 		}
 	}

@@ -14,8 +14,8 @@ import (
 //     it is done. Each owner has one for each call, so no user can use up a stranger's.
 //
 // A query that is expensive, or for which the budget does not suffice, is postponed: its
-// subscriptions read these changes from history, as slow subscribers do. That work takes turns with
-// other users' work, and is charged to each subscriber.
+// subscriptions read these changes from history, as slow subscribers do. That work is interleaved
+// with other users' work, and is charged to each subscriber.
 //
 // Watching the clock was rejected: it notices a slow evaluation only after the writers have waited
 // for it, and on a busy machine it postpones cheap ones. Postponing all queries was rejected too:

@@ -157,7 +157,9 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	return nil
 }
 
-func (s *Subscription) readState(ctx context.Context, current state, most int, u *cost.Usage) error {
+func (s *Subscription) readState(
+	ctx context.Context, current state, most int, u *cost.Usage,
+) error {
 	r, err := s.openRead(ctx)
 	if err != nil {
 		return err

@@ -19,14 +19,14 @@ func isAlias(v value.Value) bool {
 		(strings.HasPrefix(v.Str(), "erased-") || strings.HasPrefix(v.Str(), "dropped-"))
 }
 
-// mayBeRedacted reports whether the loaded old row has an alias in any column.
+// mayBeRedacted reports whether the loaded old row has an erased user's alias anywhere.
 func (im *images) mayBeRedacted() bool {
 	return im.old != nil && slices.ContainsFunc(im.before, isAlias)
 }
 
-// hasRedactedAuthor reports whether the loaded old row has an alias in its AUTHOR
-// column. Unlike mayBeRedacted it ignores other columns, so that ordinary text
-// that resembles an alias does not cost a subscriber its missed changes.
+// hasRedactedAuthor reports whether the loaded old row has an erased user's alias
+// in its AUTHOR column. It ignores other columns, so that ordinary text that
+// resembles an alias does not cost a subscriber its missed changes.
 func (im *images) hasRedactedAuthor(t *ddl.Table) bool {
 	i := t.AuthorColumn()
 	return i >= 0 && im.old != nil && im.table != nil && isAlias(im.before[i])

@@ -282,8 +282,6 @@ func splitChange(it store.Iterator) (seq clock.Seq, last bool, err error) {
 	return seq, c.Last, err
 }
 
-// commitHasMoreEvents reports whether the changes after seq in the same commit
-// cause any event for the query.
 func (r *storeRead) commitHasMoreEvents(ctx context.Context, seq clock.Seq) (more bool, err error) {
 	p := r.newProgress(seq)
 	im := r.images()

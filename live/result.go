@@ -51,7 +51,7 @@ type entry struct {
 	text value.Value   // the value in row that was last appended to, or NULL
 
 	// Used only in incremental results.
-	routeKeys []value.Value // the encoded key for each route
+	routeKeys []value.Value // the encoded keys by which changes find this row
 	repeat    int           // number of earlier entries with the same identity
 
 	// sweep is the last run of retainedSize that counted this entry.
@@ -117,7 +117,7 @@ type materializedResult struct {
 	// Guarded by shard.mu.
 	pos        clock.Seq // cur is the result at this seq; 0 before the first update
 	touched    clock.Seq // seq of the last commit that changed one of the tables
-	paused     bool      // within Options.RerunInterval after a whole run
+	paused     bool      // the statement ran less than Options.RerunInterval ago
 	pauseTimer *time.Timer
 }
 

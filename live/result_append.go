@@ -66,8 +66,6 @@ func (d *differ) grownColumn(m *move) int {
 	return grown
 }
 
-// setComputedAppend turns e into the Append for m, a move with appends set. The
-// event's row has all the other columns.
 func (d *differ) setComputedAppend(e *Event, m *move) {
 	i, now := d.grownColumn(m), m.now.row
 	e.Append = newAppend(&d.columns[i], m.old.row[i], now[i])

@@ -279,8 +279,6 @@ func (d *differ) event(m *move, seq clock.Seq, why MatchReason) *Event {
 	return e
 }
 
-// setAppend turns e into an Append if m only appends text to a row that keeps its
-// position, and reports whether it did.
 func (d *differ) setAppend(e *Event, m *move) bool {
 	if d.wholeRows || !d.hasKey || m.moved {
 		return false

@@ -23,7 +23,7 @@ type resultSubscriber struct {
 	// ownRerun is the subscriber's own Query.Rerun if Spec.RunOwnQuery is set, and otherwise nil.
 	ownRerun *predicate.Rerun
 
-	runOverlaid overlaidRun // Spec.RunOverlaid
+	runOverlaid overlaidRun // runs the query on past rows, to resume from a cursor
 
 	// Only the polling goroutine uses these fields.
 	version  *version // the version that the subscriber has, or is loading
@@ -82,8 +82,6 @@ func (rs *resultSubscriber) work(ctx context.Context, s *Subscription, current s
 	return rs.emitChanges(ctx, s)
 }
 
-// emitChanges emits the difference between the subscriber's version and the
-// current one, and then any rows that LoadOlder has requested.
 func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
 	size, older := rs.size, rs.olderWanted

@@ -215,8 +215,6 @@ func boundAfter(pk []byte, reverse bool) []byte {
 	return append(bytes.Clone(pk), 0)
 }
 
-// visitMatch calls visit if the new row of im matches the query, and reports
-// whether to continue the scan.
 func (r *storeRead) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
 	if err := im.load(r.query.Table); err != nil {
 		return false, err

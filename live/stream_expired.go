@@ -18,7 +18,7 @@ import (
 // expiredRow is an expired STREAM row that a command has removed or replaced.
 type expiredRow struct {
 	feed    feedKey
-	seq     clock.Seq // seq of the removal or replacement
+	seq     clock.Seq // when the row was removed or replaced
 	removed bool      // true if removed, false if replaced by an insert
 	last    bool      // the last change of its commit for this feed
 	pk      []byte

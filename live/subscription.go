@@ -62,10 +62,10 @@ type Subscription struct {
 	id       ident.LiveID
 	owner    ident.UserID
 	user     ident.UserID // the owner of the subscribed rows
-	member   ident.UserID // Spec.Member
-	may      func() error // Spec.May
-	ofGroups bool         // Spec.OfGroups
-	part     bool         // Spec.Part
+	member   ident.UserID // the group member it reads as, or ""
+	may      func() error // rechecks access; see Spec.May
+	ofGroups bool         // a query over all groups; see Spec.OfGroups
+	part     bool         // one group of such a query; see Spec.Part
 	regroup  atomic.Bool  // set by Hub.Regroup, cleared by Regrouped
 	peer     string
 	sql      string // the query's original text
@@ -76,13 +76,13 @@ type Subscription struct {
 	memory   memory.Account // charged for the state retained between polls
 	charge   *queryCharge   // the charge for the compiled query; nil if it is free
 	wakeup   func()
-	ask      func() // Spec.Ask
+	ask      func() // checks that the client is still connected
 	created  time.Time
 
-	mayResume func(clock.Seq) (bool, error) // Spec.MayResume
-	onEnd     func()                        // Spec.OnEnd
-	reader    bool                          // Spec.Reader
-	meter     cost.Meter                    // Spec.Meter
+	mayResume func(clock.Seq) (bool, error) // whether a cursor may be resumed from
+	onEnd     func()                        // called once when the subscription ends
+	reader    bool                          // may read the current rows, but not history
+	meter     cost.Meter                    // measures the cost of reads; may be nil
 
 	// Only the goroutine that has set polling may use these fields.
 	polling      atomic.Bool

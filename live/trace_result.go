@@ -128,8 +128,6 @@ func (t *tracer) affectedEntries() (ids []string, concerns bool, err error) {
 	return ids, t.was || t.is, nil
 }
 
-// entryOf returns the id of the entry that a matching row belongs to: its primary
-// key, or its GROUP BY key.
 func (r *materializedResult) entryOf(pk []byte, vals []value.Value) string {
 	if r.query.Groups == nil {
 		return string(pk)

@@ -48,8 +48,6 @@ func (w *workspace) open(
 	return q
 }
 
-// plan returns a copy of plan whose expressions are charged to the workspace, or
-// plan itself for a cheap query.
 func (w *workspace) plan(plan *predicate.Incremental) *predicate.Incremental {
 	if w.bound == nil || plan == nil {
 		return plan
