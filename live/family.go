@@ -26,15 +26,16 @@ import (
 // itself, with its own subscriber's rights and limits. One result with the widest bounds would save
 // memory, but one member could then push everybody's query over the limits on size and time.
 type family struct {
-	results atomic.Int32  // changed under shard.mu
-	turn    chan struct{} // held while an update is computed
-	latest  atomic.Pointer[sharedUpdate]
+	results    atomic.Int32  // number of results in the family; changed under shard.mu
+	updateLock chan struct{} // held while an update is computed
+	latest     atomic.Pointer[sharedUpdate]
 }
 
-// maxSharedBytes bounds the keys and rows of a sharedUpdate, and separately its events.
+// maxSharedBytes limits the keys and rows of a sharedUpdate, and separately its events.
 const maxSharedBytes = 256 << 10
 
-// sharedUpdate has the effects of the changes in (from, to]. Only diff changes after publication.
+// sharedUpdate has the effects of the changes in (from, to], for all results of a
+// family. Once it is published, only diff may be modified.
 type sharedUpdate struct {
 	from, to clock.Seq
 	dirty    *dirtyKeys // nil if the work could not be shared
@@ -44,45 +45,47 @@ type sharedUpdate struct {
 	diff  atomic.Pointer[sharedDiff]
 }
 
-func familyKey(g *group) groupKey {
+func familyKey(g *queryGroup) groupKey {
 	key := g.key
 	key.text = g.query.Sharing.Family
 	return key
 }
 
-// joinFamilyLocked returns the family of a new group's result, or nil if it has none.
-func (sh *shard) joinFamilyLocked(g *group) *family {
+func (sh *shard) joinFamilyLocked(g *queryGroup) *family {
 	key := familyKey(g)
 	if key.text == "" {
 		return nil
 	}
 	f := sh.families[key]
 	if f == nil {
-		f = &family{turn: make(chan struct{}, 1)}
+		f = &family{updateLock: make(chan struct{}, 1)}
 		sh.families[key] = f
 	}
 	f.results.Add(1)
 	return f
 }
 
-func (sh *shard) leaveFamilyLocked(g *group) {
-	if f := g.kept.family; f != nil {
-		f.latest.Store(nil) // this result may have paid for it
+func (sh *shard) leaveFamilyLocked(g *queryGroup) {
+	if f := g.result.family; f != nil {
+		f.latest.Store(nil) // the departing result may have been paying for its memory
 		if f.results.Add(-1) == 0 {
 			delete(sh.families, familyKey(g))
 		}
 	}
 }
 
-// familyUpdate returns an update that brings the result from since to at least g.needed, or nil.
-func (k *incremental) familyUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	f := g.family
-	if f == nil || f.results.Load() < 2 || g.needed <= since {
+// familyUpdate returns a shared update that brings the result from since to at
+// least rr.needed. It returns nil if the result must compute its own.
+func (m *incremental) familyUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	f := rr.family
+	if f == nil || f.results.Load() < 2 || rr.needed <= since {
 		return nil
 	}
 	u := f.latest.Load()
-	if !g.canUse(u, since) {
-		u = k.publishUpdate(ctx, g, since)
+	if !rr.canUse(u, since) {
+		u = m.publishUpdate(ctx, rr, since)
 	}
 	if u == nil || u.dirty == nil {
 		return nil
@@ -90,88 +93,97 @@ func (k *incremental) familyUpdate(ctx context.Context, g *glance, since clock.S
 	return u
 }
 
-// publishUpdate computes an update, unless another result has just done so.
-func (k *incremental) publishUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	f := g.family
+// publishUpdate computes an update and stores it in the family, unless another
+// result has just stored a usable one. It returns nil if ctx ends while it waits.
+func (m *incremental) publishUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	f := rr.family
 	select {
-	case f.turn <- struct{}{}:
+	case f.updateLock <- struct{}{}:
 	default:
-		fair.Pause(ctx) // the holder may need this task's processor
+		fair.Pause(ctx) // yield the processor, which the lock's holder may need
 		defer func() { _ = fair.Yield(ctx) }()
 		select {
-		case f.turn <- struct{}{}:
+		case f.updateLock <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	defer func() { <-f.turn }()
+	defer func() { <-f.updateLock }()
 	u := f.latest.Load()
-	if g.canUse(u, since) {
+	if rr.canUse(u, since) {
 		return u
 	}
 	// A failure is published too, so that the others don't wait in line to repeat it.
-	if u = k.computeUpdate(ctx, g, since); u == nil {
-		u = &sharedUpdate{from: since, to: g.applied}
+	if u = m.computeUpdate(ctx, rr, since); u == nil {
+		u = &sharedUpdate{from: since, to: rr.applied}
 	}
 	f.latest.Store(u)
-	k.publishedBytes = u.bytes
+	m.publishedBytes = u.bytes
 	return u
 }
 
-// canUse reports whether there is no need to compute another update than u.
-func (g *glance) canUse(u *sharedUpdate, since clock.Seq) bool {
-	if u == nil || u.from > since || u.to < g.needed {
+// canUse reports whether u makes it unnecessary to compute an update from since:
+// u covers the needed seqs, and either has the needed rows or records a failure.
+func (rr *resultRead) canUse(u *sharedUpdate, since clock.Seq) bool {
+	if u == nil || u.from > since || u.to < rr.needed {
 		return false
 	}
 	if u.dirty == nil {
 		return true
 	}
-	for i, at := range g.locate(u.dirty) {
-		if at == liveshare.Inside && u.rows[i] == nil || at == liveshare.Unknown && u.to != g.applied {
+	for i, at := range rr.locate(u.dirty) {
+		if at == liveshare.Inside && u.rows[i] == nil || at == liveshare.Unknown && u.to != rr.applied {
 			return false
 		}
 	}
 	return true
 }
 
-// locate compares each of dirty.parts with the query's bounds.
-func (g *glance) locate(dirty *dirtyKeys) []liveshare.Location {
-	if g.located == dirty {
-		return g.locations
+// locate returns, for each of dirty.parts, whether its key is inside the query's
+// bounds. The result is cached.
+func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
+	if rr.located == dirty {
+		return rr.locations
 	}
-	g.located, g.locations = dirty, make([]liveshare.Location, len(dirty.parts))
-	if locate := g.query.Sharing.Locate; locate != nil {
+	rr.located, rr.locations = dirty, make([]liveshare.Location, len(dirty.parts))
+	if locate := rr.query.Sharing.Locate; locate != nil {
 		for i, part := range dirty.parts {
-			g.locations[i] = locate(part.Route, part.Key)
+			rr.locations[i] = locate(part.Route, part.Key)
 		}
 	}
-	return g.locations
+	return rr.locations
 }
 
-// computeUpdate returns nil if the update is too large or fails. The caller then updates its result
-// alone, which reports any error.
-func (k *incremental) computeUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
-	unbounded := *k
-	unbounded.plan = withFilters(k.plan, g.query.Sharing.Match)
-	dirty, ok, err := unbounded.findDirtyKeys(ctx, g, since)
+// computeUpdate computes the shared update for the changes after since. It
+// returns nil if that is too large or fails. The caller then updates only its own
+// result, which reports any error.
+func (m *incremental) computeUpdate(
+	ctx context.Context, rr *resultRead, since clock.Seq,
+) *sharedUpdate {
+	unbounded := *m
+	unbounded.plan = withFilters(m.plan, rr.query.Sharing.Match)
+	dirty, ok, err := unbounded.findDirtyKeys(ctx, rr, since)
 	if err != nil || !ok || dirty.bytes > maxSharedBytes {
 		return nil
 	}
-	u := &sharedUpdate{from: since, to: g.applied, dirty: dirty, bytes: dirty.bytes,
+	u := &sharedUpdate{from: since, to: rr.applied, dirty: dirty, bytes: dirty.bytes,
 		rows: make([][]computedRow, len(dirty.parts))}
-	limited, cancel := g.hub.withRerunTimeout(ctx)
+	limited, cancel := rr.hub.withRerunTimeout(ctx)
 	defer cancel()
 	for i, part := range dirty.parts {
-		if g.locate(dirty)[i] != liveshare.Inside {
+		if rr.locate(dirty)[i] != liveshare.Inside {
 			continue
 		}
 		u.rows[i] = []computedRow{}
-		err := k.run(limited, g, part, func(row computedRow) error {
+		err := m.run(limited, rr, part, func(row computedRow) error {
 			row.values, row.keys = slices.Clone(row.values), slices.Clone(row.keys)
 			u.rows[i] = append(u.rows[i], row)
 			u.bytes += rowSize(row.values) + rowSize(row.keys) + len(row.sort)
-			// A run stops just beyond the capacity, and another window may be larger.
-			if u.bytes > maxSharedBytes || len(u.rows[i]) > k.capacity {
+			// A run stops just beyond this result's capacity, so its rows may be
+			// incomplete for a larger window.
+			if u.bytes > maxSharedBytes || len(u.rows[i]) > m.capacity {
 				return errTooManyRows
 			}
 			return nil
@@ -183,7 +195,6 @@ func (k *incremental) computeUpdate(ctx context.Context, g *glance, since clock.
 	return u
 }
 
-// visitRows calls visit for the rows of the part with index i.
 func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
 	for _, row := range u.rows[i] {
 		if err := visit(row); err != nil {
@@ -193,15 +204,16 @@ func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
 	return nil
 }
 
-// sharedDiff has the events that one result made of an update, for others with the same moves.
+// sharedDiff has the events that one result built from a sharedUpdate. Other
+// results of the family reuse them if their moves are the same.
 type sharedDiff struct {
-	before clock.Seq // of the earlier version
+	before clock.Seq // seq of the version that the moves start from
 	moves  []move
 	events []*Event
 }
 
 // updateAt returns the family's update that ends at the result's position, or nil.
-func (r *keptResult) updateAt() *sharedUpdate {
+func (r *materializedResult) updateAt() *sharedUpdate {
 	if r.family != nil {
 		if u := r.family.latest.Load(); u != nil && u.to == r.since {
 			return u
@@ -210,9 +222,9 @@ func (r *keptResult) updateAt() *sharedUpdate {
 	return nil
 }
 
-// sharedEvents returns the events for moves if another result of the family has made them, or nil.
-// They are the very same events, and so are encoded once, unless their positions differ.
-func (r *keptResult) sharedEvents(moves []move, before clock.Seq) []*Event {
+// sharedEvents returns the events for moves if another result of the family has built them,
+// or nil. An event is copied only if its position differs, so most are encoded only once.
+func (r *materializedResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 	u := r.updateAt()
 	if u == nil {
 		return nil
@@ -236,8 +248,7 @@ func (r *keptResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 	return events
 }
 
-// shareEvents offers events to the other results of the family.
-func (r *keptResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
+func (r *materializedResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
 	bytes := 0
 	for _, e := range events {
 		bytes += e.size

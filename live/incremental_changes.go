@@ -23,13 +23,13 @@ const (
 // dirtyKeys is the set of keys whose result rows must be recomputed.
 type dirtyKeys struct {
 	parts   []predicate.Part  // one for each key
-	encoded []map[string]bool // the same keys, by route
-	filter  hashFilter        // of the encoded keys
+	encoded []map[string]bool // for each route, the set of the same keys, encoded
+	filter  hashFilter        // a fast pre-check on the hashes of the encoded keys
 	bytes   int
 	buffer  []byte
 }
 
-// add adds the key that a row of a source has, if any.
+// add marks as dirty the key that source s derives from a row, if there is one.
 func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	key, ok := s.Key(row)
 	if !ok {
@@ -49,8 +49,9 @@ func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	d.parts = append(d.parts, predicate.Part{Route: s.Route, Key: append([]value.Value{}, key...)})
 }
 
-// firstRoute returns the first route for which a result row has a dirty key, or the number of
-// routes if there is none. keys are the row's keys.
+// firstRoute returns the first route for which a result row's key is dirty, or
+// the number of routes if there is none. keys has the row's key for each route;
+// see [predicate.Incremental].
 func (d *dirtyKeys) firstRoute(keys []value.Value) int {
 	for route, dirty := range d.encoded {
 		if dirty[keys[route].Str()] {
@@ -60,26 +61,25 @@ func (d *dirtyKeys) firstRoute(keys []value.Value) int {
 	return len(d.encoded)
 }
 
-// covers reports whether an entry has a dirty key.
 func (d *dirtyKeys) covers(e *entry) bool { return d.firstRoute(e.routeKeys) < len(d.encoded) }
 
 // findDirtyKeys returns the keys that the changes after since affect. It returns false if the
 // whole query must be run instead.
-func (k *incremental) findDirtyKeys(ctx context.Context, g *glance, since clock.Seq) (
+func (m *incremental) findDirtyKeys(ctx context.Context, rr *resultRead, since clock.Seq) (
 	*dirtyKeys, bool, error,
 ) {
-	if slices.ContainsFunc(k.query.Follows(), hasTTL) { // rows expire without a change
+	if slices.ContainsFunc(m.query.Follows(), hasTTL) { // rows expire without a change
 		return nil, false, nil
 	}
-	if changed, err := k.shared.changed(ctx, g); err != nil || changed {
+	if changed, err := m.shared.changed(ctx, rr); err != nil || changed {
 		return nil, false, err
 	}
-	dirty := &dirtyKeys{encoded: make([]map[string]bool, k.plan.Routes)}
-	if !k.addMemberKeys(dirty, g.members) {
+	dirty := &dirtyKeys{encoded: make([]map[string]bool, m.plan.Routes)}
+	if !m.addMemberKeys(dirty, rr.members) {
 		return nil, false, nil
 	}
-	for _, t := range k.query.Follows() {
-		if ok, err := k.scanHistory(ctx, g, t, since, dirty); err != nil || !ok {
+	for _, t := range m.query.Follows() {
+		if ok, err := m.scanHistory(ctx, rr, t, since, dirty); err != nil || !ok {
 			return nil, false, err
 		}
 	}
@@ -88,23 +88,23 @@ func (k *incremental) findDirtyKeys(ctx context.Context, g *glance, since clock.
 
 func hasTTL(t *ddl.Table) bool { return t.TTL > 0 }
 
-// scanHistory is findDirtyKeys for one table.
-func (k *incremental) scanHistory(
-	ctx context.Context, g *glance, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
+// scanHistory adds to dirty the keys that the changes to t after since affect. It
+// returns false if the whole query must be run instead.
+func (m *incremental) scanHistory(
+	ctx context.Context, rr *resultRead, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
 ) (ok bool, err error) {
-	opts := &g.hub.opts
-	part, ok := opts.Source.Partition(t, g.shard)
-	if !ok {
-		return false, errGone
-	}
-	rows := table.Table{Part: part, Cold: opts.Cold}
-	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || since < floor {
+	opts := &rr.hub.opts
+	rows, err := rr.openTable(t)
+	if err != nil {
 		return false, err
 	}
-	changes := rows.Changes(ctx, g.view, g.user, since)
+	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || since < floor {
+		return false, err
+	}
+	changes := rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	im := g.images()
-	maxKeys := min(max(len(k.rows)/2, minDirtyKeys), maxDirtyKeys)
+	im := rr.images()
+	maxKeys := min(max(len(m.rows)/2, minDirtyKeys), maxDirtyKeys)
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
@@ -115,7 +115,7 @@ func (k *incremental) scanHistory(
 		if err := im.loadChange(changes, t); err != nil || im.hasRedactedAuthor(t) {
 			return false, err
 		}
-		routed := k.addKeys(dirty, t, &im)
+		routed := m.addKeys(dirty, t, &im)
 		if !routed || len(dirty.parts) > maxKeys || dirty.bytes > opts.BatchBytes {
 			return false, nil
 		}
@@ -123,15 +123,16 @@ func (k *incremental) scanHistory(
 	return true, nil
 }
 
-// addKeys adds the keys that a change to t affects. It returns false if it may affect any row.
-func (k *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
-	for i := range k.plan.Sources {
-		s := &k.plan.Sources[i]
+// addKeys adds to dirty the keys that the change in im, to table t, affects. It
+// returns false if the change may affect any row of the result.
+func (m *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
+	for i := range m.plan.Sources {
+		s := &m.plan.Sources[i]
 		if s.Table != t.ID || !changesReadColumn(s, im) {
 			continue
 		}
 		was, is := sourceMatches(s, im)
-		if (was || is) && (s.Route < 0 || k.discard > 0) {
+		if (was || is) && (s.Route < 0 || m.discard > 0) {
 			return false
 		}
 		if was {
@@ -187,7 +188,8 @@ type sharedTables struct {
 	previous, current []clock.Seq
 }
 
-// advance must be called before the view for an update is opened.
+// advance saves the previous seqs of the tables' shards, and reads the current ones.
+// Call it before opening the view for an update, so that the view includes them.
 func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
 	s.previous, s.current = s.current, s.previous[:0]
 	for _, t := range tables {
@@ -197,19 +199,20 @@ func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
 	}
 }
 
-// changed reports whether a table may differ between the previous view and that of g.
-func (s *sharedTables) changed(ctx context.Context, g *glance) (bool, error) {
-	source := g.hub.opts.Source
-	for i, t := range g.query.Rerun.Reads {
+// changed reports whether one of the SHARED tables may have changed between the
+// previous update's view and that of rr.
+func (s *sharedTables) changed(ctx context.Context, rr *resultRead) (bool, error) {
+	source := rr.hub.opts.Source
+	for i, t := range rr.query.Rerun.Reads {
 		part, ok := source.Partition(t, source.Shard(t, ""))
 		if !ok || hasTTL(t) {
 			return true, nil
 		}
 		rows := table.Table{Part: part}
-		if floor, err := rows.Trimmed(g.view); err != nil || s.previous[i] < floor {
+		if floor, err := rows.Trimmed(rr.view); err != nil || s.previous[i] < floor {
 			return true, err
 		}
-		changes := rows.Changes(ctx, g.view, "", s.previous[i])
+		changes := rows.Changes(ctx, rr.view, "", s.previous[i])
 		changed := changes.Next()
 		if err := changes.Close(); err != nil || changed {
 			return true, err

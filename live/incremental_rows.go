@@ -12,27 +12,26 @@ import (
 type computedRow struct {
 	values []value.Value
 	sort   string
-	keys   []value.Value // one encoded key for each route
+	keys   []value.Value // the encoded keys by which changes find this row
 }
 
-// storedIn reports whether e holds exactly this row.
 func (r computedRow) storedIn(e *entry) bool {
-	return e.sort == r.sort && equal(e.row, r.values) && equal(e.routeKeys, r.keys)
+	return e.sort == r.sort && slices.Equal(e.row, r.values) && slices.Equal(e.routeKeys, r.keys)
 }
 
-// rowCollector makes entries of computed rows, and reuses those of rows that have not changed.
+// rowCollector turns computed rows into entries, and reuses the entries of unchanged rows.
 type rowCollector struct {
-	glance   *glance
+	read     *resultRead
 	query    *predicate.Query
-	previous map[string]*entry // by id
+	previous map[string]*entry // the entries that may be reused, by id
 	repeats  map[string]int    // number of collected rows with each identity
 	entries  []*entry
 	id       []byte
 }
 
-func newRowCollector(g *glance, q *predicate.Query, previous []*entry) *rowCollector {
+func newRowCollector(rr *resultRead, q *predicate.Query, previous []*entry) *rowCollector {
 	c := &rowCollector{
-		glance:   g,
+		read:     rr,
 		query:    q,
 		previous: make(map[string]*entry, len(previous)),
 		repeats:  make(map[string]int, len(previous)),
@@ -53,7 +52,7 @@ func (c *rowCollector) add(row computedRow) error {
 		n, values := len(row.values), slices.Concat(row.values, row.keys)
 		e = &entry{id: string(c.id), repeat: repeat, sort: row.sort,
 			row: values[:n:n], routeKeys: values[n:]}
-		if err := e.adopt(q, c.glance.memory); err != nil {
+		if err := e.adopt(q, c.read.memory); err != nil {
 			return err
 		}
 	}
@@ -62,10 +61,10 @@ func (c *rowCollector) add(row computedRow) error {
 	return nil
 }
 
-// repeatSize is the number of bytes that appendRepeat appends for a duplicate.
 const repeatSize = 8
 
-// appendRepeat makes an id of an identity that repeat earlier rows have too.
+// appendRepeat turns a row's identity into a unique entry id, by appending the
+// number of earlier rows with the same identity unless that is 0.
 func appendRepeat(identity []byte, repeat int) []byte {
 	if repeat == 0 {
 		return identity

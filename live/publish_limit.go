@@ -14,8 +14,8 @@ import (
 //     it is done. Each owner has one for each call, so no user can use up a stranger's.
 //
 // A query that is expensive, or for which the budget does not suffice, is postponed: its
-// subscriptions read these changes from history, as slow subscribers do. That work takes turns with
-// other users' work, and is charged to each subscriber.
+// subscriptions read these changes from history, as slow subscribers do. That work is interleaved
+// with other users' work, and is charged to each subscriber.
 //
 // Watching the clock was rejected: it notices a slow evaluation only after the writers have waited
 // for it, and on a busy machine it postpones cheap ones. Postponing all queries was rejected too:
@@ -23,15 +23,16 @@ import (
 
 // Amounts of work, in the unit of liveshare.Cost.Work.
 const (
-	// An owner's budget is ownerWork, and a small part of what the changes took to apply.
+	// An owner's budget for one Publish call is ownerWork, plus changeCredit for
+	// each change and byteCredit for each byte of its rows.
 	ownerWork    = 8 << 20
 	changeCredit = 1 << 10
 	byteCredit   = 2
 
-	visitWork           = 16  // for looking at a group or a column
-	matchWork           = 64  // for a group that an index has found
-	lookupWork          = 256 // for the keys of one change in one index
-	eventWork           = 512 // for an event, apart from its columns
+	visitWork           = 16  // visiting one query group or column
+	matchWork           = 64  // handling one query group that an index has found
+	lookupWork          = 256 // looking up one change in one value index
+	eventWork           = 512 // building one event, apart from its columns
 	exactKeyWorkPerByte = 4
 )
 
@@ -49,8 +50,7 @@ func (b *workBudget) spend(work int) bool {
 
 func (b *workBudget) exhausted() bool { return b.left < eventWork }
 
-// assignBudgets gives the jobs of each owner one budget.
-func assignBudgets(jobs []*job) {
+func assignBudgets(jobs []*feedJob) {
 	budgets := make(map[ident.UserID]*workBudget)
 	for _, j := range jobs {
 		owner := j.changes[0].User
@@ -73,7 +73,6 @@ func payloadSize(r *row.Record) int {
 
 func isExpensive(q *predicate.Query) bool { return q.Sharing.Cost.Expensive != "" }
 
-// evaluationWork returns the work of a cheap query for the change that im has loaded.
 func evaluationWork(q *predicate.Query, im *images) int {
 	work := eventWork
 	if im.old != nil {
@@ -85,7 +84,7 @@ func evaluationWork(q *predicate.Query, im *images) int {
 	return work
 }
 
-func (j *job) postponeAll() {
+func (j *feedJob) postponeAll() {
 	for _, g := range j.groups {
 		g.postponed = true
 	}
@@ -93,14 +92,14 @@ func (j *job) postponeAll() {
 
 // postponeLocked makes the live subscriptions of g read the job's changes from history, and appends
 // them to wake.
-func (j *job) postponeLocked(g *group, wake []*Subscription) []*Subscription {
+func (j *feedJob) postponeLocked(g *queryGroup, wake []*Subscription) []*Subscription {
 	for g.live > 0 {
 		s, from := g.subs[0], j.changes[0].Seq
 		if j.hasLargeRows {
 			s.largeRows.expected.Store(true)
 		}
-		if s.at.event != nil {
-			from = s.at.event.Seq
+		if s.queuePos.event != nil {
+			from = s.queuePos.event.Seq
 		}
 		s.fallBehindLocked(from)
 		wake = append(wake, s)

@@ -16,9 +16,8 @@ import (
 // such a result are therefore its own: at least the shard's, and raised by one where that has not
 // advanced. They identify no state of the store, so a resumed subscription always gets a Resync.
 
-// memberChanges is the set of members whose rows or membership changed since the last update.
 type memberChanges struct {
-	all   bool // unknown or too many
+	all   bool // any member may have changed: they are unknown or too many
 	users map[ident.UserID]struct{}
 }
 
@@ -41,33 +40,32 @@ func readsMembers(q *predicate.Query) bool { return q.Rerun != nil && len(q.Reru
 // that the user has joined or left the group. An empty id stands for any member. The change must
 // already be visible to the query. MemberChanged does not block.
 func (s *Subscription) MemberChanged(user ident.UserID) {
-	if s.kept == nil {
+	if s.resultSub == nil {
 		return
 	}
 	var wake []*Subscription
 	s.shard.mu.Lock()
-	if r := s.kept.result; s.state != ended && r != nil && readsMembers(r.query) {
+	if r := s.resultSub.result; s.state != ended && r != nil && readsMembers(r.query) {
 		r.members.add(user)
-		if r.touchLocked(0); !r.resting {
-			wake = r.stirLocked(nil)
+		if r.touchLocked(0); !r.paused {
+			wake = r.markSubscribersLocked(nil)
 		}
 	}
 	s.shard.mu.Unlock()
-	for _, other := range wake {
-		other.notify()
-	}
+	notifyEach(wake)
 }
 
 // touchLocked marks the result as outdated by the commits up to applied.
-func (r *keptResult) touchLocked(applied clock.Seq) {
+func (r *materializedResult) touchLocked(applied clock.Seq) {
 	if readsMembers(r.query) {
 		applied = max(applied, r.touched+1, r.pos+1)
 	}
 	r.touched = max(r.touched, applied)
 }
 
-// takeMemberChanges must be called before the view for an update is opened.
-func (r *keptResult) takeMemberChanges() (changes memberChanges) {
+// takeMemberChanges returns and clears the pending member changes. Call it before
+// opening the view for an update, so that the view includes them.
+func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	if !readsMembers(r.query) {
 		return changes
 	}
@@ -77,36 +75,38 @@ func (r *keptResult) takeMemberChanges() (changes memberChanges) {
 	return changes
 }
 
-// nextSeq returns the seq of the version that was computed from g.
-func (r *keptResult) nextSeq(g *glance) clock.Seq {
+// nextSeq returns the seq for the version that was computed from rr: that of the
+// view, or the result's own for a query over members' tables.
+func (r *materializedResult) nextSeq(rr *resultRead) clock.Seq {
 	if !readsMembers(r.query) {
-		return g.applied
+		return rr.applied
 	}
-	seq := g.applied
-	if !g.members.empty() { // a Progress message may have carried the shard's seq already
+	seq := rr.applied
+	if !rr.members.empty() { // a Progress message may have carried the shard's seq already
 		seq++
 	}
 	r.ownSeq = max(seq, r.ownSeq+1, r.touchedBefore)
 	return r.ownSeq
 }
 
-// keepTouchedLocked keeps the result outdated if it was touched during the update that set r.pos.
-func (r *keptResult) keepTouchedLocked() {
+// keepTouchedLocked keeps a result over members' tables marked as outdated if
+// another change was reported during the update that has just set r.pos.
+func (r *materializedResult) keepTouchedLocked() {
 	if readsMembers(r.query) && r.touched > r.touchedBefore {
 		r.touched = max(r.touched, r.pos+1)
 	}
 }
 
-// addMemberKeys adds the keys of the changed members. It returns false if the whole query must be
-// run instead.
-func (k *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
+// addMemberKeys adds the ids of the changed members to the dirty keys. It returns
+// false if the whole query must be run instead.
+func (m *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
 	if changes.empty() {
 		return true
 	}
-	if changes.all || k.discard > 0 {
+	if changes.all || m.discard > 0 {
 		return false
 	}
-	for _, route := range k.plan.MemberRoutes {
+	for _, route := range m.plan.MemberRoutes {
 		if route < 0 {
 			return false
 		}
@@ -116,5 +116,5 @@ func (k *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) boo
 			dirty.add(source, []value.Value{value.NewText(string(user))})
 		}
 	}
-	return len(dirty.parts) <= max(len(k.rows)/2, minDirtyKeys)
+	return len(dirty.parts) <= max(len(m.rows)/2, minDirtyKeys)
 }

@@ -12,43 +12,46 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// watch gives a new group the kept result that its query has, unless it is one
-// of rows. The caller holds sh.mu.
-func (sh *shard) watch(h *Hub, g *group) {
+// watch creates the materialized result of a new query group, if its query needs
+// one, and registers it for changes to the query's tables. The caller holds sh.mu.
+func (sh *shard) watch(h *Hub, g *queryGroup) {
 	if g.query.Kind() == predicate.Rows {
 		return
 	}
-	g.kept = newResult(h, sh, g)
-	g.kept.family = sh.joinFamilyLocked(g)
+	g.result = newResult(h, sh, g)
+	g.result.family = sh.joinFamilyLocked(g)
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
-		sh.watched[k] = append(sh.watched[k], g.kept)
+		sh.watched[k] = append(sh.watched[k], g.result)
 	}
 }
 
-// unwatch lets go of the kept result of a group that is gone. The caller holds
-// sh.mu.
-func (sh *shard) unwatch(g *group) {
-	if g.kept == nil {
+// unwatch releases the materialized result of a deleted query group, if it has
+// one. The caller holds sh.mu.
+func (sh *shard) unwatch(g *queryGroup) {
+	if g.result == nil {
 		return
 	}
-	g.kept.memory.Close()
+	g.result.memory.Close()
 	sh.leaveFamilyLocked(g)
-	if g.kept.rest != nil {
-		g.kept.rest.Stop()
+	if g.result.pauseTimer != nil {
+		g.result.pauseTimer.Stop()
 	}
+	isGroupResult := func(r *materializedResult) bool { return r == g.result }
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
-		left := slices.DeleteFunc(sh.watched[k], func(r *keptResult) bool { return r == g.kept })
+		left := slices.DeleteFunc(sh.watched[k], isGroupResult)
 		if sh.watched[k] = left; len(left) == 0 {
 			delete(sh.watched, k)
 		}
 	}
 }
 
-// stir notes that kept results are to be looked at again, and appends whom to
-// wake for it.
-func (sh *shard) stir(applied clock.Seq, changes []Change, wake []*Subscription) []*Subscription {
+// markOutdated marks the materialized results that depend on the changed tables
+// as outdated, and appends the subscriptions to notify to wake.
+func (sh *shard) markOutdated(
+	applied clock.Seq, changes []Change, wake []*Subscription,
+) []*Subscription {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if len(sh.watched) == 0 {
@@ -60,36 +63,33 @@ func (sh *shard) stir(applied clock.Seq, changes []Change, wake []*Subscription)
 			continue
 		}
 		for _, r := range sh.watched[feedKey{c.Table, c.User}] {
-			if r.touchLocked(applied); !r.resting {
-				wake = r.stirLocked(wake)
+			if r.touchLocked(applied); !r.paused {
+				wake = r.markSubscribersLocked(wake)
 			}
 		}
 	}
 	return wake
 }
 
-// tables returns what the subscription follows, nothing when it has ended.
-func (s *Subscription) tables() []*ddl.Table {
+// query returns the subscription's query, or nil while Subscribe is still adding it.
+func (s *Subscription) query() *predicate.Query {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	if s.group == nil {
 		return nil
 	}
-	return s.group.query.Follows()
+	return s.group.query
 }
 
-// follows reports whether changes of a table concern s.
-func (s *Subscription) follows(t ident.TableID) bool {
-	if s.table == t || s.kept == nil {
+func (s *Subscription) watchesTable(t ident.TableID) bool {
+	if s.table == t || s.resultSub == nil {
 		return s.table == t
 	}
-	s.shard.mu.Lock()
-	defer s.shard.mu.Unlock()
-	return s.group != nil && slices.ContainsFunc(s.group.query.Follows(),
-		func(f *ddl.Table) bool { return f.ID == t })
+	q := s.query()
+	return q != nil && slices.ContainsFunc(q.Follows(), func(f *ddl.Table) bool { return f.ID == t })
 }
 
-func compiled(q *predicate.Query) bool {
+func isCompiled(q *predicate.Query) bool {
 	switch {
 	case q == nil:
 		return false
@@ -100,7 +100,7 @@ func compiled(q *predicate.Query) bool {
 	return q.Match != nil && (q.Project != nil || q.Groups != nil)
 }
 
-// validIncremental reports whether r.Incremental is complete. A followed table without a source,
+// validIncremental reports whether r.Incremental is complete. A table without a source,
 // for example, would have its changes ignored.
 func validIncremental(r *predicate.Rerun) bool {
 	plan := r.Incremental
@@ -119,8 +119,9 @@ func validIncremental(r *predicate.Rerun) bool {
 	return plan.Run != nil && plan.Routes >= 0 && plan.Offset >= 0 && plan.Limit >= 0
 }
 
-// checkKept checks what is asked of a query whose result is kept.
-func (h *Hub) checkKept(spec *Spec) error {
+// checkMaterialized validates the options and tables of a query whose result is
+// materialized. It accepts all other queries.
+func (h *Hub) checkMaterialized(spec *Spec) error {
 	q := spec.Query
 	if q.Kind() == predicate.Rows {
 		return nil
@@ -172,7 +173,6 @@ func (h *Hub) Cost(q *predicate.Query) string {
 	return "filtering and projecting the row, once for all subscribers to the same query"
 }
 
-// rerunCost is Cost for a re-evaluated query.
 func (h *Hub) rerunCost(q *predicate.Query) string {
 	whole := fmt.Sprintf("a run of the statement, at most once every %s", h.opts.RerunInterval)
 	plan := q.Rerun.Incremental
@@ -186,7 +186,7 @@ func (h *Hub) rerunCost(q *predicate.Query) string {
 	if newIncremental(q, &h.opts).discard > 0 {
 		return fmt.Sprintf("%s, because OFFSET exceeds %d%s", whole, h.opts.WindowRows, irrelevant)
 	}
-	var causes []string // of a whole run
+	var causes []string // conditions under which the whole statement runs
 	for _, t := range q.Follows() {
 		if slices.ContainsFunc(plan.Sources, func(s predicate.Source) bool {
 			return s.Table == t.ID && s.Route < 0

@@ -6,18 +6,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// Who follows rows of a group is told nothing that was committed after the end of their
-// membership. EndMember is called before that commit and later ones are published, and so ends
-// whoever is told by Publish. What a subscription has read from the store may be newer: Settle is
-// called before it is handed out. It is called once more when the subscription is registered,
-// which EndMember may not have found yet.
+// A subscriber to a group's rows must receive nothing that was committed after
+// its membership ended. Three checks ensure this:
+//
+//   - EndMember is called before that commit is published, which covers the
+//     events that Publish queues.
+//   - A read of the store may see newer commits, so Settle is called before its
+//     messages are returned.
+//   - Settle is also called after Subscribe, in case EndMember ran before the
+//     subscription was registered.
 
 // EndMember ends a member's subscriptions to a group's rows with [Revoked] and the
 // error why. If member is "", it ends all subscriptions to the group's rows.
 //
 // The end of the membership must already be in the published view.
 func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) {
-	for _, sub := range h.ofMember(s, group, member) {
+	for _, sub := range h.subscriptionsOfMember(s, group, member) {
 		sub.finish(Revoked, why)
 	}
 }
@@ -26,33 +30,34 @@ func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) 
 // re-evaluates those whose rows may depend on the role. The role must already be in the published
 // view.
 func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
-	for _, sub := range h.ofMember(s, group, member) {
-		if sub.Settle() && sub.kept != nil {
+	for _, sub := range h.subscriptionsOfMember(s, group, member) {
+		if sub.Settle() && sub.resultSub != nil {
 			sub.rerunWithNewRole()
 		}
 	}
 }
 
-// rerunWithNewRole discards a result that may have deleted rows, whose contents only some roles
-// see. The subscriber receives the difference, or a new snapshot if it was still loading one.
+// rerunWithNewRole recomputes a result that may include deleted rows, whose
+// contents only some roles may see. The subscriber receives the difference, or a
+// new snapshot if it was still loading one.
 func (s *Subscription) rerunWithNewRole() {
-	r := s.kept.result
-	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.kept.ownRerun != nil {
-		return // it reads no deleted rows, or all members share it
+	r := s.resultSub.result
+	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.resultSub.ownRerun != nil {
+		return // the query reads no deleted rows, or its result is the same for all roles
 	}
 	view, applied := s.hub.opts.Source.View(s.shard.id)
 	view.Release()
 	s.shard.mu.Lock()
 	r.touchLocked(applied)
-	r.resting, s.kept.roleChanged = false, true
-	wake := r.stirLocked(nil)
+	r.paused, s.resultSub.roleChanged = false, true
+	wake := r.markSubscribersLocked(nil)
 	s.shard.mu.Unlock()
-	for _, other := range wake {
-		other.notify()
-	}
+	notifyEach(wake)
 }
 
-func (h *Hub) ofMember(s ident.ShardID, group, member ident.UserID) (subs []*Subscription) {
+func (h *Hub) subscriptionsOfMember(
+	s ident.ShardID, group, member ident.UserID,
+) (subs []*Subscription) {
 	sh := h.shard(s)
 	if sh == nil {
 		return nil
@@ -93,21 +98,21 @@ func (s *Subscription) Settle() bool {
 // sharesGroupResult reports whether other members of a group may update the subscription's
 // incremental result.
 func (s *Subscription) sharesGroupResult() bool {
-	return s.kept != nil && s.kept.ownRerun != nil && s.kept.ownRerun.Incremental != nil
+	return s.resultSub != nil && s.resultSub.ownRerun != nil && s.resultSub.ownRerun.Incremental != nil
 }
 
-// withinPublished reports whether a member has read nothing newer than the published commits.
-// EndMember and RecheckMember have been called for those, so there is no need to call Settle.
+// withinPublished reports whether the subscription shares a group's result and has
+// read nothing newer than the published commits. EndMember and RecheckMember have
+// been called for those commits, so the access check in Settle can be skipped.
 func (s *Subscription) withinPublished() bool {
 	if !s.sharesGroupResult() {
 		return false
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	return s.state == following && s.base < s.kept.pos && s.kept.pos <= s.shard.published
+	return s.state == liveResult && s.base < s.resultSub.pos && s.resultSub.pos <= s.shard.published
 }
 
-// allowsCursor reports whether the subscriber may resume after a cursor; see Spec.MayResume.
 func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 	if s.mayResume == nil {
 		return true, nil
@@ -120,27 +125,15 @@ func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 //
 // The membership change must already be in the published view.
 func (h *Hub) Regroup(s ident.ShardID, user ident.UserID) {
-	sh := h.shard(s)
-	if sh == nil {
-		return
-	}
-	none := ident.GroupID(user).Owner()
-	var told []*Subscription
-	sh.mu.Lock()
-	for k, g := range sh.groups {
-		if k.feed.user == none {
-			told = append(told, g.subs...)
-		}
-	}
-	sh.mu.Unlock()
-	for _, s := range told {
+	// Such a subscription is registered under a group with the user's own id.
+	for _, s := range h.subscriptionsOfMember(s, ident.GroupID(user).Owner(), "") {
 		s.regroup.Store(true)
 		s.notify()
 	}
 }
 
 // OfGroups reports whether the subscription is a query over all groups; see [Spec].
-func (s *Subscription) OfGroups() bool { return s.groups }
+func (s *Subscription) OfGroups() bool { return s.ofGroups }
 
 // Regrouped reports whether the owner has joined or left a group since the last call to
 // Regrouped.
