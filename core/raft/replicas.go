@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -249,7 +250,7 @@ func (r *Log) finishInherited(ctx context.Context, g *group) error {
 	for begun := false; !begun; {
 		out, err := r.Propose(ctx, &command.Command{Shard: g.shard, Clock: r.clock.Now()})
 		if err != nil && !fault.Is(err, fault.NoQuorum) || ctx.Err() != nil {
-			return err
+			return cmp.Or(err, ctx.Err())
 		}
 		begun = err == nil && out.Err == nil
 	}

@@ -69,9 +69,11 @@ func (g *group) cutLog() {
 			return // the next applied entry tries again
 		}
 		select {
-		case <-rs.AppliedC():
-			g.count.Add(-entries)
-			g.size.Add(-size)
+		case result := <-rs.AppliedC():
+			if result.Completed() {
+				g.count.Add(-entries)
+				g.size.Add(-size)
+			}
 		case <-g.r.closing:
 		}
 	})
