@@ -23,9 +23,12 @@ func (m *Machine) Apply(b *store.Batch, v *store.View, cs []*command.Command) ([
 	m.alignClocks(cs)
 	for i, c := range cs {
 		s, err := m.shard(c.Shard)
-		if err != nil {
+		if err != nil && c.Shard > m.db.LastShard() {
 			outs[i].Err = err
 			return outs, nil
+		}
+		if err != nil { // a refusal would differ from the other replicas' outcome
+			return nil, err
 		}
 		var done bool
 		if outs[i], admitted[i], done, err = s.admit(b, v, c); err != nil || done {

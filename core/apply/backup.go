@@ -34,9 +34,13 @@ func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted fu
 		return f(key, val)
 	}
 	if (requestRecord{seq: after}).expired(last) { // records have expired; add the clients' numbers
-		return cmp.Or(scanPrefix(v, p, keyClients, func(key, val []byte) error {
+		err := scanPrefix(v, p, keyClients, func(key, val []byte) error {
 			return f(key, append(binary.BigEndian.AppendUint64(nil, uint64(last)), val...))
-		}), scanPrefix(v, p, keyRequest, record))
+		})
+		if err != nil {
+			return err
+		}
+		return scanPrefix(v, p, keyRequest, record)
 	}
 	it := v.Scan(p, store.Range{Lo: expiryKey(after+1, ""), Hi: expiryKey(clock.MaxSeq, "")})
 	defer it.Close()

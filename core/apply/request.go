@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -59,6 +60,9 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 	defer it.Close()
 	for n := 0; n < expireAtOnce && it.Next(); n++ {
 		key := append([]byte(nil), it.Key()...)
+		if len(key) < 9 {
+			return errRequest
+		}
 		id, at := string(key[9:]), binary.BigEndian.Uint64(key[1:])
 		if n == 0 {
 			s.oldestRequest = clock.Seq(at)
@@ -71,7 +75,7 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 		if err != nil {
 			return err
 		}
-		if found && binary.BigEndian.Uint64(held) == at {
+		if found && bytes.HasPrefix(held, key[1:9]) {
 			b.Delete(s.part, requestKey(id))
 		}
 	}
