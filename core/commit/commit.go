@@ -7,6 +7,7 @@
 package commit
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -343,7 +344,7 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 func conflictingRow(out apply.Outcome, writes []command.Write) rowID {
 	w := &writes[out.Refused]
 	if v := out.Violated; v != nil {
-		return rowID{v.Table, w.User, string(v.Owner)}
+		return rowID{v.Table, cmp.Or(v.User, w.User), string(v.Owner)}
 	}
 	return rowID{w.Table, w.User, string(w.PK)}
 }

@@ -141,10 +141,13 @@ func (w *Writer) mayChangeFile(one *writeset.Write, old []value.Value) error {
 // addFiles adds a statement's fileWrites and Beside writes to a transaction.
 func (w *Writer) addFiles(ctx context.Context, tx *Transaction, st *Statement) error {
 	notes, err := w.fileWrites(ctx, st, &tx.set)
+	if err != nil {
+		return err
+	}
 	for _, n := range append(notes, st.Beside...) {
 		tx.addExtraWrite(w.shardOf(n.User), n)
 	}
-	return err
+	return nil
 }
 
 func (w *Writer) shardOf(owner ident.UserID) ident.ShardID {

@@ -167,9 +167,6 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	if err := w.checkMembership(st, tx.addExtraWrite); err != nil {
 		return Answer{}, err
 	}
-	if err := w.addFiles(ctx, tx, st); err != nil {
-		return Answer{}, err
-	}
 	if err := w.AddReads(ctx, tx, st.View, st.Reads); err != nil {
 		return Answer{}, err
 	}
@@ -189,6 +186,12 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 				return Answer{}, err
 			}
 		}
+	}
+	// The transaction may outlive a refused statement, so its writes are added after all checks.
+	if err := w.addFiles(ctx, tx, st); err != nil {
+		return Answer{}, err
+	}
+	if planned.Writes != nil {
 		w.noteCause(tx, st)
 		tx.labelled = tx.labelled || st.Origin != nil && st.Origin.Label != ""
 		tx.set.Merge(planned.Writes)
