@@ -6,11 +6,15 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // No model is called while a statement is planned, because it then holds a view, its turn among
@@ -163,4 +167,22 @@ func (r *embedder) Embedding(key result.EmbeddingKey) value.Value {
 		return v
 	}
 	return value.NullValue
+}
+
+// TryCommit commits the vectors of EMBED columns to one shard, which were planned on v. It waits
+// for no lock and no other writer: it returns false if a row is in use or has changed.
+func (x *Executor) TryCommit(ctx context.Context, v *store.View, writes *writeset.Set) (
+	bool, error,
+) {
+	locks := x.transactions.CommitWait(nil)
+	defer locks.End()
+	if !locks.Enter(writes) {
+		return false, nil
+	}
+	turn := x.Commits.Turn()
+	defer turn.End()
+	outcome, _, err := x.Commits.Write(ctx,
+		&commit.Statement{View: v, Planned: &result.Result{Writes: writes}, Turn: turn,
+			Origin: &row.Origin{Kind: row.ByFill}})
+	return err == nil && outcome == commit.Written, err
 }

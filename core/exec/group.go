@@ -1,16 +1,21 @@
 package exec
 
 import (
+	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -156,4 +161,71 @@ func inInbox(id session.Identity, is groups, g ident.GroupID, t *ddl.Table) erro
 		return group.NotFound(g)
 	}
 	return err
+}
+
+// recordMemberships adds to the validated reads what decides whose rows ns.groups.t or
+// ns.@members.t means. A new member brings rows that no scan has seen.
+func (j joined) recordMemberships(env *result.Env, set result.OwnerSet) error {
+	switch {
+	case !env.ValidatesReads:
+	case set == result.GroupMembers && env.Group != "":
+		j.recordDocuments(env, catalog.KeptMembers, env.Group.Owner(), "")
+	case set == result.JoinedGroups:
+		user := j.run.id.User()
+		j.recordDocuments(env, catalog.KeptJoined, user, "")
+		return j.Joined(j.view, user, func(g ident.GroupID, _ time.Time) error {
+			j.recordDocuments(env, catalog.KeptMembers, g.Owner(), string(user))
+			j.recordDocuments(env, catalog.KeptGroups, g.Owner(), "") // which a DROP GROUP changes
+			return nil
+		})
+	}
+	return nil
+}
+
+// recordDocuments records a read of an owner's document with a name, or of all of them for "".
+func (j joined) recordDocuments(env *result.Env, k *catalog.Kept, owner ident.UserID, name string) {
+	t, shard := k.Table(), env.Layout().Of(owner)
+	if !j.state.InView(shard) {
+		return
+	}
+	var spans []readset.Span
+	if name != "" {
+		key := value.AppendKey(nil, value.NewText(name))
+		spans = []readset.Span{{Lo: key, Hi: append(slices.Clip(key), 0)}}
+	}
+	env.Validated.Add(readset.Target{
+		Table: t.ID, Schema: t.Version, Shard: shard, Partition: t.Partition(shard), Owner: owner,
+	}, spans...)
+}
+
+// groupCheckingRights notes a table of groups that is read without a group. Every execution checks
+// the rights to its tables, so this covers views and cached plans.
+type groupCheckingRights struct {
+	access.Rights
+	run *run
+}
+
+// CheckTable implements result.Rights.
+func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error {
+	if t.Owners == ddl.GroupOwners && !write {
+		r := g.run
+		if r.stepOf != nil {
+			r = r.stepOf.caller
+		}
+		if r.id.Group == "" && owner == r.id.User() {
+			r.owners.groupTable = t
+		}
+	}
+	return g.Rights.CheckTable(t, owner, write)
+}
+
+// withGroupWarning adds the warning about a forgotten group, if there is one, to a copy of a list.
+func (r *run) withGroupWarning(warnings []string) []string {
+	t := r.owners.groupTable
+	if t == nil {
+		return warnings
+	}
+	return append(slices.Clip(warnings), fmt.Sprintf("%s has OWNERS = 'groups', but this read names "+
+		"no group; name one with the client's option group, X-Group-ID or EXECUTE IN GROUP, or read "+
+		"all of your groups from %s.groups.%s", t.FullName(), t.Namespace, t.Name))
 }

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -264,4 +266,23 @@ func (r *run) replyAgain(first *commit.Earlier) (*Result, error) {
 		return nil, err
 	}
 	return r.reply(a), nil
+}
+
+// pausePoll is how often a write looks whether a rewrite has ended its pause.
+const pausePoll = 2 * time.Millisecond
+
+// awaitSchema is called after a shard has refused a write as outdated. It returns when the
+// catalogue is current and no rewrite pauses writes. The paused table need not be one that the
+// statement writes: it may be the parent of a foreign key.
+func (r *run) awaitSchema(ctx context.Context) error {
+	if err := r.x.Reader.CatchUp(ctx); err != nil {
+		return err
+	}
+	for r.x.Reader.Catalog.Snapshot().WritesPaused() {
+		r.overtaken = true
+		if err := retry.Sleep(ctx, pausePoll); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // RUN FLOW is planned by another package, but must behave like an INSERT: it takes parameters,
@@ -136,4 +138,21 @@ func (r *run) addPlanned(ctx context.Context, plan func(*command.Request) (*resu
 		tx.AfterCommit = append(tx.AfterCommit, committed)
 	}
 	return a, err
+}
+
+// SelectFrom runs a query on one system table as a part of the statement, with rows as the
+// contents of that table. SHOW filters its rows this way.
+func (c *runner) SelectFrom(ctx context.Context, query string, rows [][]value.Value) (
+	t Table, err error,
+) {
+	previous := c.system
+	defer func() { c.system = previous }()
+	c.system = &suppliedRows{rows: func(context.Context, *store.View) ([][]value.Value, error) {
+		return rows, nil
+	}}
+	err = c.Select(ctx, query, func(res *Result) (err error) {
+		t, err = res.Whole(ctx)
+		return err
+	})
+	return t, err
 }

@@ -367,3 +367,27 @@ func (a *again) run(
 		}
 	}
 }
+
+// runOverlaid implements live.Spec.RunOverlaid.
+func (a *again) runOverlaid(
+	ctx context.Context, v *store.View, overlay *writeset.Set, part predicate.Part,
+	visit func([]value.Value) error,
+) ([]result.Column, error) {
+	past := *a
+	past.overlay = overlay
+	return past.run(ctx, v, &part, visit)
+}
+
+// changedView returns what became of a view since it was v, or "" if it is the same.
+func (x *Executor) changedView(v *ddl.View) live.EndReason {
+	return live.ViewChange(v, x.Reader.Catalog.Snapshot().View(v.Namespace, v.Name))
+}
+
+// settleViews is settleLive for the views of a subscription.
+func (x *Executor) settleViews(s *live.Subscription, views []*ddl.View) {
+	for _, v := range views {
+		if why := x.changedView(v); why != "" {
+			s.Close(why)
+		}
+	}
+}
