@@ -3,7 +3,6 @@ package exec
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -256,5 +255,5 @@ func (r *run) planFile(ctx context.Context, s *reading.State, f *NewFile, row Qu
 		return nil, err
 	}
 	r.validated.Merge(&one.validated)
-	return planned, errors.Join(planned.Rows.Close())
+	return planned, planned.Rows.Close()
 }

@@ -7,6 +7,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -132,24 +133,12 @@ type Executor struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	if l.StatementTimeout == 0 {
-		l.StatementTimeout = time.Minute
-	}
-	if l.TransactionTimeout == 0 {
-		l.TransactionTimeout = time.Minute
-	}
-	if l.TransactionRows == 0 {
-		l.TransactionRows = 100_000
-	}
-	if l.TransactionBytes == 0 {
-		l.TransactionBytes = 16 << 20
-	}
-	if l.BoundRows == 0 {
-		l.BoundRows = 1000
-	}
-	if l.KeyBytes == 0 {
-		l.KeyBytes = keysize.Default
-	}
+	l.StatementTimeout = cmp.Or(l.StatementTimeout, time.Minute)
+	l.TransactionTimeout = cmp.Or(l.TransactionTimeout, time.Minute)
+	l.TransactionRows = cmp.Or(l.TransactionRows, 100_000)
+	l.TransactionBytes = cmp.Or(l.TransactionBytes, 16<<20)
+	l.BoundRows = cmp.Or(l.BoundRows, 1000)
+	l.KeyBytes = cmp.Or(l.KeyBytes, keysize.Default)
 	return l
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
@@ -77,11 +76,7 @@ func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) e
 func (x *Executor) MayUse(id session.Identity, t *ddl.Table, write bool) error {
 	v := x.Env.DB.View()
 	defer v.Release()
-	rights := access.Rights{
-		ID: id, Catalog: x.Reader.Catalog.Snapshot(), Lookup: x.Accounts.Target,
-		Groups: groups{x.groups, v},
-	}
-	if err := rights.CheckTable(t, id.Owner(), write); err != nil || !write {
+	if err := x.rightsIn(id, v).CheckTable(t, id.Owner(), write); err != nil || !write {
 		return err
 	}
 	return t.RequireOwner(id.Owner())

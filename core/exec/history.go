@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -97,11 +96,7 @@ func (r *run) endDryRun(ctx context.Context, emit Sink) error {
 	n := r.nested()
 	defer n.memory.Close()
 	n.st = &dialect.Statement{Kind: dialect.ShowChanges, Node: &ast.ShowChanges{Pending: true}}
-	var listed *result.Result
-	s, err := n.onState(ctx, func(s *reading.State) (err error) {
-		listed, err = n.plan(ctx, s)
-		return err
-	})
+	s, listed, err := n.planOnState(ctx)
 	if err != nil {
 		return err
 	}

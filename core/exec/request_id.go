@@ -206,11 +206,16 @@ func (r *run) concluded() (request *commit.Request, whole bool, err error) {
 		request, err = r.request()
 		return request, false, err
 	}
+	return r.nextCommitRequest(), true, nil
+}
+
+// nextCommitRequest is commitRequest for the request's next COMMIT, or nil if none follows.
+func (r *run) nextCommitRequest() *commit.Request {
 	at := slices.IndexFunc(r.rest(), func(st dialect.Statement) bool {
 		return st.Kind == dialect.Commit
 	})
 	if at < 0 {
-		return nil, true, nil
+		return nil
 	}
-	return r.commitRequest(r.number + at + 1), true, nil
+	return r.commitRequest(r.number + at + 1)
 }

@@ -453,11 +453,7 @@ func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 }
 
 func (r *run) read(ctx context.Context, emit Sink) error {
-	var res *result.Result
-	s, err := r.onState(ctx, func(s *reading.State) (err error) {
-		res, err = r.plan(ctx, s)
-		return err
-	})
+	s, res, err := r.planOnState(ctx)
 	if err != nil {
 		return err
 	}
@@ -565,6 +561,15 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 		}
 		return plan(s)
 	})
+}
+
+// planOnState runs plan within onState. The caller releases the state and closes the rows.
+func (r *run) planOnState(ctx context.Context) (s *reading.State, res *result.Result, err error) {
+	s, err = r.onState(ctx, func(s *reading.State) (err error) {
+		res, err = r.plan(ctx, s)
+		return err
+	})
+	return s, res, err
 }
 
 // plan has the query engine run the statement on s. The caller keeps s.

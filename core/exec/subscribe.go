@@ -227,11 +227,7 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	}
 	s.Release()
 	if q := spec.Query; q.Rerun != nil {
-		req := dispatch.Request{
-			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
-		}
-		again := &again{x: r.x, id: r.id, req: req,
-			st: dialect.Statement{Kind: dialect.Select, Text: text}}
+		again := r.newRerunner(text)
 		q.Rerun.Run = again.runWhole
 		if q.Rerun.Incremental != nil {
 			q.Rerun.Incremental.Run = again.runPart
@@ -318,6 +314,13 @@ type again struct {
 	systemRows viewRows // nil unless the query reads a system table
 
 	overlay *writeset.Set // see runOverlaid
+}
+
+func (r *run) newRerunner(text string) *again {
+	req := dispatch.Request{
+		Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
+	}
+	return &again{x: r.x, id: r.id, req: req, st: dialect.Statement{Kind: dialect.Select, Text: text}}
 }
 
 // runWhole implements predicate.Rerun.Run.

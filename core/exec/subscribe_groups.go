@@ -9,11 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -80,12 +78,8 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 	}
 	// All members of a group share one result, so each run is charged to the one who causes it.
 	spec.RunOwnQuery = true
-	rerun := &again{
-		x: r.x, id: r.id, st: dialect.Statement{Kind: dialect.Select, Text: spec.SQL}, systemRows: rows,
-		req: dispatch.Request{
-			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
-		},
-	}
+	rerun := r.newRerunner(spec.SQL)
+	rerun.systemRows = rows
 	q.Rerun.Run = rerun.runWhole
 	return nil
 }

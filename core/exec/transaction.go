@@ -2,16 +2,12 @@ package exec
 
 import (
 	"context"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
-	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
-	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 func (r *run) rollback(ctx context.Context, emit Sink) error {
@@ -50,14 +46,12 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 // recallCommit looks whether the transaction that begins here was committed by an earlier copy
 // of the request, and has it answer the same then.
 func (r *run) recallCommit() error {
-	at := slices.IndexFunc(r.rest(), func(st dialect.Statement) bool {
-		return st.Kind == dialect.Commit
-	})
-	if at < 0 || r.req.RequestID == "" {
+	request := r.nextCommitRequest()
+	if request == nil {
 		return nil
 	}
 	tx := r.session.Tx
-	first, err := r.x.Commits.Recall(tx.Reads.View, r.commitRequest(r.number+at+1))
+	first, err := r.x.Commits.Recall(tx.Reads.View, request)
 	if first == nil || err != nil {
 		return err
 	}
@@ -82,11 +76,7 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 		}
 		return emit(r.reply(a))
 	}
-	var planned *result.Result
-	s, err := r.onState(ctx, func(s *reading.State) (err error) {
-		planned, err = r.plan(ctx, s)
-		return err
-	})
+	s, planned, err := r.planOnState(ctx)
 	if err != nil {
 		return err
 	}
