@@ -52,23 +52,23 @@ func (r *run) attach(ctx context.Context, request *commit.Request) (
 	}
 	for _, m := range marks {
 		if r.req.Attached[m.Name] == "" || r.x.Attached == nil {
-			return restore, notSent(m)
+			return restore, errNotAttached(m)
 		}
 	}
 	restore = func(err error) error {
 		r.st = sent
-		return unmark(err, marks)
+		return restorePosition(err, marks)
 	}
 	if r.files == nil {
 		if err := r.storeAttached(ctx, request, marks); err != nil {
 			return restore, err
 		}
 	}
-	r.st = r.marked(sent, marks)
+	r.st = r.withFileIDs(sent, marks)
 	return restore, nil
 }
 
-func notSent(m dialect.FileValue) error {
+func errNotAttached(m dialect.FileValue) error {
 	return fault.New(fault.FileNotFound, "file %.100q is not attached; send it with the "+
 		"statement, as the form part file:%[1]s", m.Name).At(0, m.Start+1)
 }
@@ -87,17 +87,17 @@ func (r *run) explainFiles(err error) error {
 			"statement on its own, or upload the files first and use their "+
 			"ids").At(0, marks[0].Start+1)
 	case len(r.req.Attached) == 0:
-		return notSent(marks[0])
+		return errNotAttached(marks[0])
 	}
 	return err
 }
 
 // marked returns the statement with ids in place of its files.
-func (r *run) marked(st *dialect.Statement, marks []dialect.FileValue) *dialect.Statement {
+func (r *run) withFileIDs(st *dialect.Statement, marks []dialect.FileValue) *dialect.Statement {
 	var b strings.Builder
 	at := 0
 	for _, m := range marks {
-		id := anyID
+		id := placeholderID
 		if f := r.files[m.Name]; f != nil {
 			id = f.ID
 		}
@@ -110,10 +110,10 @@ func (r *run) marked(st *dialect.Statement, marks []dialect.FileValue) *dialect.
 }
 
 // anyID is as long as the ids of files, which are ULIDs.
-const anyID = "00000000000000000000000000"
+const placeholderID = "00000000000000000000000000"
 
 // unmark has an error point into the text as it was sent.
-func unmark(err error, marks []dialect.FileValue) error {
+func restorePosition(err error, marks []dialect.FileValue) error {
 	e := fault.From(err)
 	if err == nil || e.Position == 0 {
 		return err
@@ -123,7 +123,7 @@ func unmark(err error, marks []dialect.FileValue) error {
 		if pos < m.Start {
 			break
 		}
-		pos = max(m.Start, pos-len(anyID)-len("''")+m.End-m.Start)
+		pos = max(m.Start, pos-len(placeholderID)-len("''")+m.End-m.Start)
 	}
 	return e.At(e.Statement, pos+1)
 }
@@ -135,7 +135,7 @@ func (r *run) storeAttached(
 ) error {
 	sent := r.st
 	defer func() { r.st = sent }()
-	r.st = r.marked(sent, marks)
+	r.st = r.withFileIDs(sent, marks)
 	var first *writeset.Write
 	s, err := r.onState(ctx, func(s *reading.State) error {
 		if first = nil; request != nil {
@@ -164,7 +164,7 @@ func (r *run) storeAttached(
 	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have taken the files
 		return err
 	}
-	asked, who := r.sender(), r.id
+	sender, who := r.sender(), r.id
 	if owner := first.User; owner != who.Owner() {
 		if g, ok := owner.Group(); ok {
 			who.Group = g
@@ -180,7 +180,7 @@ func (r *run) storeAttached(
 		if stored[m.Name] != nil {
 			continue
 		}
-		stored[m.Name], err = r.x.Attached(ctx, asked, r.req.Attached[m.Name], who, first.Table)
+		stored[m.Name], err = r.x.Attached(ctx, sender, r.req.Attached[m.Name], who, first.Table)
 		if err != nil {
 			releaseFiles(ctx, stored)
 			return err

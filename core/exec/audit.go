@@ -14,23 +14,23 @@ import (
 )
 
 // act is the use of a table for another user.
-type act struct {
+type tableUse struct {
 	user  ident.UserID
 	table *ddl.Table // nil when the statement used none
 }
 
 // seen notes a table that is used for another user: the owner of its rows,
 // else the acting user. For the rows of a group that is the acting user, else the group.
-func (r *run) seen(t *ddl.Table, owner ident.UserID) {
+func (r *run) noteTableUse(t *ddl.Table, owner ident.UserID) {
 	r.noteOwnTable(t, owner)
 	_, ofGroup := owner.Group()
 	user := owner // a group keeps its mark, so that an erasure does not take it for a user
 	if user == "" || user == r.id.Caller || ofGroup && r.id.As != "" {
 		user = r.id.As
 	}
-	a := act{user, t}
-	if user != "" && user != r.id.Caller && !slices.Contains(r.acted, a) {
-		r.acted = append(r.acted, a)
+	a := tableUse{user, t}
+	if user != "" && user != r.id.Caller && !slices.Contains(r.auditedUses, a) {
+		r.auditedUses = append(r.auditedUses, a)
 	}
 }
 
@@ -46,30 +46,30 @@ func (r *run) audit(ctx context.Context, class dialect.Class, err error) error {
 	case changes && !fault.Is(err, fault.PermissionDenied) && !fault.Is(err, fault.GroupNotFound):
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 		defer cancel()
-		e := r.entry(err)
+		e := r.auditEntry(err)
 		e.ActingFor, e.Object = r.actingFor(), statement.Object(r.st.Node, r.req.Namespace)
 		return r.x.Audit.Record(ctx, e)
 	case changes: // what is refused is counted, so that nobody fills the disk with it
-		e := r.entry(err)
+		e := r.auditEntry(err)
 		e.ActingFor = r.actingFor()
 		r.x.Audit.Act(ctx, e)
 	case class != dialect.Session:
-		r.auditActs(ctx, err)
+		r.auditUses(ctx, err)
 	}
 	return nil
 }
 
 // auditActs counts what the statement did for other users.
-func (r *run) auditActs(ctx context.Context, err error) {
-	if len(r.acted) == 0 && r.actingFor() == "" {
+func (r *run) auditUses(ctx context.Context, err error) {
+	if len(r.auditedUses) == 0 && r.actingFor() == "" {
 		return
 	}
-	e := r.entry(err)
-	if len(r.acted) == 0 {
+	e := r.auditEntry(err)
+	if len(r.auditedUses) == 0 {
 		e.ActingFor = r.actingFor()
 		r.x.Audit.Act(ctx, e)
 	}
-	for _, a := range r.acted {
+	for _, a := range r.auditedUses {
 		e.ActingFor, e.Object = a.user, a.table.FullName()
 		r.x.Audit.Act(ctx, e)
 	}
@@ -83,7 +83,7 @@ func (r *run) actingFor() ident.UserID {
 	return r.id.As
 }
 
-func (r *run) entry(err error) audit.Entry {
+func (r *run) auditEntry(err error) audit.Entry {
 	outcome := audit.Success
 	if err != nil {
 		outcome = string(fault.CodeOf(err))

@@ -47,7 +47,7 @@ func (r *run) counters() *statementCounters {
 
 // settleClaims hands the statement's counter values to its transaction, or ends their claims. err
 // is nil if the statement got as far as its result.
-func (r *run) settleClaims(err error) {
+func (r *run) finishClaims(err error) {
 	if r.req.DryRun {
 		r.claims.LeaveNoGap()
 	}

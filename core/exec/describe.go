@@ -61,7 +61,7 @@ func failsAnyExecution(err error) bool {
 }
 
 func (r *run) describe(ctx context.Context, describe Describer) (d Description, err error) {
-	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
+	if r.id, err = r.x.identityFor(ctx, r.id, r.st); err != nil {
 		return d, err
 	}
 	r.memory.Open(r.x.Memory, payerOf(r.id))

@@ -20,7 +20,7 @@ func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
 	if effect == noEffect {
 		return r.dispatchWithEmbeddings(ctx, emit)
 	}
-	if err := r.call().MayRun(&r.x.row(r.st).Row); err != nil {
+	if err := r.call().MayRun(&r.x.infoOf(r.st).Row); err != nil {
 		return err
 	}
 	origin, err := r.origin(nil)

@@ -113,7 +113,7 @@ type Executor struct {
 	Parts
 	limits Limits
 	groups group.Reader
-	kinds  map[dialect.Kind]*kind
+	kinds  map[dialect.Kind]*kindInfo
 	bound  *bound.Rows
 	owners OwnerServices  // see ServeOwners
 	gather *gather.Reader // likewise; nil without it
@@ -154,7 +154,7 @@ func New(parts Parts, limits Limits) *Executor {
 	limits = limits.withDefaults()
 	x := &Executor{
 		Parts: parts, limits: limits,
-		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
+		groups: group.Reader{DB: parts.Reader.DB}, kinds: allKinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB), labelSizes: newLabelSizes(),
 		lockWaiters: fair.NewSlots(fair.Limits{Shared: maxLockWaiters}),
 	}
@@ -177,7 +177,7 @@ func New(parts Parts, limits Limits) *Executor {
 	}
 	x.sessions = dispatch.Manager{
 		RunStatement: x.runStatement, Accounts: parts.Accounts,
-		Row: func(k dialect.Kind) *statement.Row { return &x.kind(k).Row },
+		Row: func(k dialect.Kind) *statement.Row { return &x.kindInfo(k).Row },
 		Hub: parts.Hub, Transactions: &x.transactions, Reader: parts.Reader,
 		Bound: x.bound, Board: parts.Board, Deny: parts.Deny, Limits: limits.SQL,
 		Plans: plan.New(plan.Options{Limits: limits.SQL}),

@@ -56,7 +56,7 @@ func (s *linkSigner) checkGrant(env *result.Env, l *result.FileLink) error {
 		// The role is on another node, so the download checks it.
 		return nil
 	}
-	rights := access.Rights{ID: s.id, Groups: groups{s.x.groups, env.View}}
+	rights := access.Rights{ID: s.id, Groups: groupsInView{s.x.groups, env.View}}
 	grantee, err := rights.Grantee(l.Owner)
 	if err != nil || grantee == "" {
 		return err
@@ -75,6 +75,6 @@ func (s *linkSigner) belongsToCaller(env *result.Env, owner ident.UserID) (bool,
 	case !ofGroup || caller.Acting() == "":
 		return false, nil
 	}
-	role, err := groups{s.x.groups, env.View}.Role(g, caller.Acting())
+	role, err := groupsInView{s.x.groups, env.View}.Role(g, caller.Acting())
 	return role != "", err
 }

@@ -84,8 +84,8 @@ func (x *Executor) MayUse(id session.Identity, t *ddl.Table, write bool) error {
 
 // makesFiles reports whether a statement failed since a namespace has no table of files yet, and
 // makes it.
-func (x *Executor) makesFiles(ctx context.Context, k dialect.Kind, err error) (bool, error) {
-	ns, ok := lacksFiles(err)
+func (x *Executor) createFilesTable(ctx context.Context, k dialect.Kind, err error) (bool, error) {
+	ns, ok := missingFilesTable(err)
 	addsRule := k == dialect.Grant || k == dialect.Revoke || k == dialect.CreatePolicy
 	if !ok || x.MakeFiles == nil || k.Info().Class == dialect.Schema && !addsRule {
 		return false, err
@@ -97,7 +97,7 @@ func (x *Executor) makesFiles(ctx context.Context, k dialect.Kind, err error) (b
 }
 
 // lacksFiles returns the namespace whose table of files was named and is not there.
-func lacksFiles(err error) (ident.NamespaceID, bool) {
+func missingFilesTable(err error) (ident.NamespaceID, bool) {
 	var absent *catalog.Absent
 	if !fault.Is(err, fault.TableNotFound) || !errors.As(err, &absent) {
 		return "", false

@@ -22,28 +22,28 @@ import (
 )
 
 // groups are those of one state.
-type groups struct {
+type groupsInView struct {
 	group.Reader
 	view *store.View
 }
 
-var _ access.Groups = groups{}
+var _ access.Groups = groupsInView{}
 
 // Exists implements access.Groups.
-func (g groups) Exists(id ident.GroupID) (bool, error) {
+func (g groupsInView) Exists(id ident.GroupID) (bool, error) {
 	found, err := g.Find(g.view, id)
 	return found != nil, err
 }
 
 // Role implements access.Groups.
-func (g groups) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
+func (g groupsInView) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	return g.Reader.Role(g.view, id, u)
 }
 
 // cachedGroups remembers the last role that it has read, because a statement asks for the same
 // one several times for each of its tables. The view is immutable, so the role can't be outdated.
 type cachedGroups struct {
-	groups
+	groupsInView
 	last atomic.Pointer[memberRole]
 }
 
@@ -58,7 +58,7 @@ func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, 
 	if last := c.last.Load(); last != nil && last.group == g && last.user == u {
 		return last.role, nil
 	}
-	role, err := c.groups.Role(g, u)
+	role, err := c.groupsInView.Role(g, u)
 	if err == nil {
 		c.last.Store(&memberRole{g, u, role})
 	}
@@ -67,31 +67,31 @@ func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, 
 
 // joined are the groups whose rows ns.groups.t means: those that the user of a run belongs to,
 // of a live query one by one.
-type joined struct {
-	groups
+type ownerResolver struct {
+	groupsInView
 	run   *run
 	state *reading.State
 	step  *run // the step of run's CALL whose rights apply to ns.*.t; nil elsewhere
 }
 
-var _ result.Groups = joined{}
+var _ result.Groups = ownerResolver{}
 
-func (r *run) joined(s *reading.State) joined {
-	return joined{groups: groups{r.x.groups, s.View}, run: r, state: s}
+func (r *run) ownerResolver(s *reading.State) ownerResolver {
+	return ownerResolver{groupsInView: groupsInView{r.x.groups, s.View}, run: r, state: s}
 }
 
 // List implements result.Groups.
-func (j joined) List() (ids []ident.GroupID, err error) {
+func (j ownerResolver) List() (ids []ident.GroupID, err error) {
 	if role := j.run.id.Role; role == ident.RoleMonitor { // even if it is a member
 		return nil, fault.New(fault.PermissionDenied, "role %s may not read the rows of groups", role)
 	}
-	switch of := j.run.of; {
+	switch of := j.run.inboxGroup; {
 	case of == nil:
-		noted := &j.run.owners
-		noted.remoteGroups = nil
+		owners := &j.run.owners
+		owners.remoteGroups = nil
 		err = j.Joined(j.view, j.run.id.User(), func(g ident.GroupID, _ time.Time) error {
 			if j.isRemote(g) {
-				noted.remoteGroups = append(noted.remoteGroups, g.Owner())
+				owners.remoteGroups = append(owners.remoteGroups, g.Owner())
 			} else {
 				ids = append(ids, g)
 			}
@@ -104,7 +104,7 @@ func (j joined) List() (ids []ident.GroupID, err error) {
 }
 
 // Has implements result.Groups.
-func (j joined) Has(g ident.GroupID) (bool, error) {
+func (j ownerResolver) Has(g ident.GroupID) (bool, error) {
 	role, err := j.Role(g, j.run.id.User())
 	return role != "", err
 }
@@ -124,7 +124,7 @@ func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 
 // asMember has a live query over the rows of a group end when who runs r may not read them any
 // more.
-func (r *run) asMember(spec *live.Spec) {
+func (r *run) requireMembership(spec *live.Spec) {
 	g, ok := spec.User.Group()
 	if !ok {
 		return
@@ -139,11 +139,11 @@ func (r *run) asMember(spec *live.Spec) {
 	spec.May = func() error {
 		v := x.Env.DB.View()
 		defer v.Release()
-		is := groups{x.groups, v}
+		groups := groupsInView{x.groups, v}
 		if inbox {
-			return inInbox(id, is, g, table)
+			return checkInInbox(id, groups, g, table)
 		}
-		rights := access.Rights{ID: id, Groups: &cachedGroups{groups: is}}
+		rights := access.Rights{ID: id, Groups: &cachedGroups{groupsInView: groups}}
 		for _, t := range follows {
 			if err := rights.CheckTable(t, owner, false); err != nil {
 				return err
@@ -155,8 +155,8 @@ func (r *run) asMember(spec *live.Spec) {
 
 // inInbox returns GROUP_NOT_FOUND unless ns.groups.t includes a group's rows for a caller. A
 // caller who acts for nobody gets the groups of their own account.
-func inInbox(id session.Identity, is groups, g ident.GroupID, t *ddl.Table) error {
-	role, err := is.Role(g, id.User())
+func checkInInbox(id session.Identity, groups groupsInView, g ident.GroupID, t *ddl.Table) error {
+	role, err := groups.Role(g, id.User())
 	if err == nil && !access.InInbox(id, t, g, role) {
 		return group.NotFound(g)
 	}
@@ -165,7 +165,7 @@ func inInbox(id session.Identity, is groups, g ident.GroupID, t *ddl.Table) erro
 
 // recordMemberships adds to the validated reads what decides whose rows ns.groups.t or
 // ns.@members.t means. A new member brings rows that no scan has seen.
-func (j joined) recordMemberships(env *result.Env, set result.OwnerSet) error {
+func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) error {
 	switch {
 	case !env.ValidatesReads:
 	case set == result.GroupMembers && env.Group != "":
@@ -183,7 +183,9 @@ func (j joined) recordMemberships(env *result.Env, set result.OwnerSet) error {
 }
 
 // recordDocuments records a read of an owner's document with a name, or of all of them for "".
-func (j joined) recordDocuments(env *result.Env, k *catalog.Kept, owner ident.UserID, name string) {
+func (j ownerResolver) recordDocuments(
+	env *result.Env, k *catalog.Kept, owner ident.UserID, name string,
+) {
 	t, shard := k.Table(), env.Layout().Of(owner)
 	if !j.state.InView(shard) {
 		return

@@ -111,7 +111,7 @@ func (c *invocation) measureStep(
 		if isLast && !step.Raises {
 			call.Cost.RowsReturned = usage.RowsReturned
 		}
-		code := fault.CodeOf(c.caller.ended(ctx, err))
+		code := fault.CodeOf(c.caller.explainKill(ctx, err))
 		if code == fault.TransactionConflict ||
 			err != nil && (replica.IsElsewhere(err) || store.IsMoved(err)) {
 			x.Board.Leave(p) // the call starts again

@@ -43,7 +43,7 @@ import (
 const maxLockWaiters = 2048
 
 // passesLock reports whether a statement of a request is exempt from migrations' locks.
-func passesLock(id session.Identity, req *dispatch.Request, st *dialect.Statement) bool {
+func isExemptFromLocks(id session.Identity, req *dispatch.Request, st *dialect.Statement) bool {
 	isDirect := req.Depth <= 0 && st.Kind != dialect.Call
 	switch id.Role {
 	case ident.RoleDBA:
@@ -74,11 +74,11 @@ func (r *run) checkUnlocked(tables *catalog.Snapshot, writes *writeset.Set) erro
 	if c := r.stepOf; c != nil {
 		sent, isWrite = c.caller, c.procedure.Writes
 	}
-	if len(locks) == 0 || !isWrite || passesLock(sent.id, sent.req, sent.st) {
+	if len(locks) == 0 || !isWrite || isExemptFromLocks(sent.id, sent.req, sent.st) {
 		return nil
 	}
 	if writes == nil {
-		return sent.meet(locks.OnAny(plan.Summarize(r.st.Text).Uses(), r.req.Namespace))
+		return sent.blockOn(locks.OnAny(plan.Summarize(r.st.Text).Uses(), r.req.Namespace))
 	}
 	for w := range writes.All() {
 		lock := locks.On(w.Table.Namespace, string(w.Table.Name))
@@ -86,15 +86,15 @@ func (r *run) checkUnlocked(tables *catalog.Snapshot, writes *writeset.Set) erro
 			lock = locks.On(w.Table.Namespace, string(ddl.FilesTable))
 		}
 		if lock != nil {
-			return sent.meet(lock)
+			return sent.blockOn(lock)
 		}
 	}
 	return nil
 }
 
 // meet records a lock for the statement to wait for, and returns its error. lock may be nil.
-func (r *run) meet(lock *migrationlock.Lock) error {
-	if r.metLock = lock; lock == nil {
+func (r *run) blockOn(lock *migrationlock.Lock) error {
+	if r.blockingLock = lock; lock == nil {
 		return nil
 	}
 	return lock.Err()
@@ -111,7 +111,7 @@ func (r *run) checkTransactionUnlocked() error {
 	for i := 0; i < len(rest) && rest[i].Kind != dialect.Commit; i++ {
 		if st := &rest[i]; writesRows(st.Kind) || st.Kind == dialect.Call {
 			if lock := r.lockOn(tables, st, false); lock != nil {
-				return r.meet(lock)
+				return r.blockOn(lock)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (r *run) checkTransactionUnlocked() error {
 func (r *run) lockOn(tables *catalog.Snapshot, st *dialect.Statement, orDefinitions bool,
 ) *migrationlock.Lock {
 	locks := tables.MigrationLocks()
-	if len(locks) == 0 || passesLock(r.id, r.req, st) {
+	if len(locks) == 0 || isExemptFromLocks(r.id, r.req, st) {
 		return nil
 	}
 	switch n := st.Node.(type) {
@@ -180,9 +180,9 @@ func lockOnText(
 
 // lockBehind returns the lock that has caused an attempt's error or may have, or nil. If it returns
 // one, the attempt has changed nothing.
-func (r *run) lockBehind(err error) *migrationlock.Lock {
+func (r *run) lockCausing(err error) *migrationlock.Lock {
 	if fault.Is(err, fault.TransactionConflict) {
-		return r.metLock
+		return r.blockingLock
 	}
 	// A failed query would end its transaction or its flow's run, and a view is invalid between the
 	// rename of a column and its own replacement.
@@ -212,11 +212,11 @@ func mayBeInvalidView(err error) bool {
 
 // waitOut handles an attempt that has met a lock. It returns nil if the statement must run again.
 // inTransaction is set if a transaction was open before the attempt.
-func (r *run) waitOut(
+func (r *run) waitForMigration(
 	ctx context.Context, lock *migrationlock.Lock, until time.Time, inTransaction bool,
 ) error {
 	refusal := lock.Err()
-	r.settleClaims(refusal)
+	r.finishClaims(refusal)
 	r.memory.Set(0)
 	if inTransaction {
 		refusal.Message = "the transaction was rolled back: " + refusal.Message
@@ -304,7 +304,7 @@ func (x *Executor) AwaitFilesUnlocked(
 ) error {
 	for until := lockDeadline(ctx); ; {
 		lock := x.Reader.Catalog.Snapshot().MigrationLocks().On(ns, string(ddl.FilesTable))
-		if lock == nil || passesLock(id, new(dispatch.Request), new(dialect.Statement)) {
+		if lock == nil || isExemptFromLocks(id, new(dispatch.Request), new(dialect.Statement)) {
 			return nil
 		}
 		if ended, err := x.awaitLock(ctx, id, lock, until); !ended {

@@ -21,7 +21,7 @@ func (r *run) resetOwnReads(own *readset.Own) *readset.Own {
 	if *own = (readset.Own{}); !records || r.req.Step != nil || r.req.Beside != nil {
 		return nil
 	}
-	if r.filling != 0 { // nobody else writes that table
+	if r.fillingTable != 0 { // nobody else writes that table
 		return nil
 	}
 	own.Ranges, own.Router = ranges, (*leaderRouter)(r)
@@ -65,7 +65,7 @@ func (r *run) routeToLocks(writes *writeset.Set) error {
 }
 
 // awaitRivals waits after a failed attempt, and reports whether there was anybody to wait for.
-func awaitRivals(ctx context.Context, turn *commit.Turn, wait *transaction.CommitWait) (
+func awaitOtherWriters(ctx context.Context, turn *commit.Turn, wait *transaction.CommitWait) (
 	bool, error,
 ) {
 	if !wait.IsBlocked() {

@@ -55,7 +55,7 @@ func (x *Executor) ServeOwners(s OwnerServices) {
 // rightsIn returns a caller's rights in a view, outside any statement.
 func (x *Executor) rightsIn(id session.Identity, v *store.View) *access.Rights {
 	return &access.Rights{ID: id, Catalog: x.Reader.Catalog.Snapshot(), Lookup: x.Accounts.Target,
-		Groups: groups{x.groups, v}}
+		Groups: groupsInView{x.groups, v}}
 }
 
 // requireOwners returns an error unless ServeOwners has been called.
@@ -66,17 +66,17 @@ func (x *Executor) requireOwners() error {
 	return nil
 }
 
-var _ result.Owners = joined{}
+var _ result.Owners = ownerResolver{}
 
-func (j joined) statement(env *result.Env, t *ddl.Table) gather.Statement {
+func (j ownerResolver) statement(env *result.Env, t *ddl.Table) gather.Statement {
 	return gather.Statement{Env: env, Rights: j.run.rights(j.state), Table: t, InView: j.state.InView,
 		State: j.state}
 }
 
 // OpenOwners implements result.Owners.
-func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set result.OwnerSet) (
-	result.OwnerSource, error,
-) {
+func (j ownerResolver) OpenOwners(
+	_ context.Context, env *result.Env, t *ddl.Table, set result.OwnerSet,
+) (result.OwnerSource, error) {
 	x, st := j.run.x, j.statement(env, t)
 	j.run.locks.NoteOtherOwners()
 	if err := j.recordMemberships(env, set); err != nil {
@@ -111,7 +111,7 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 }
 
 // OpenPast is called by the query engine for each table with AS OF. all is nil except for ns.*.t.
-func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
+func (j ownerResolver) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
 	asOf clock.Seq,
 ) error {
 	r := j.run
@@ -129,12 +129,12 @@ func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerS
 }
 
 // isRemote reports whether ns.groups.t reads a group from another node.
-func (j joined) isRemote(g ident.GroupID) bool {
+func (j ownerResolver) isRemote(g ident.GroupID) bool {
 	x := j.run.x
 	return !j.state.InView(j.state.View.Layout().Of(g.Owner())) && x.requireOwners() == nil
 }
 
-func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
+func (j ownerResolver) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
 	if len(j.run.owners.remoteGroups) == 0 {
 		return nil, nil
 	}
@@ -145,9 +145,9 @@ func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error
 }
 
 // OpenProfile implements result.Owners.
-func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, user ident.UserID) (
-	remote result.OwnerSource, ok bool, err error,
-) {
+func (j ownerResolver) OpenProfile(
+	ctx context.Context, env *result.Env, t *ddl.Table, user ident.UserID,
+) (remote result.OwnerSource, ok bool, err error) {
 	x, st := j.run.x, j.statement(env, t)
 	if needs, err := st.Rights.NeedsReaders(user); err != nil || !needs || x.gather == nil {
 		return nil, false, err
@@ -155,7 +155,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	j.run.locks.NoteOtherOwners()
 	// A live query runs where its rows are, so Env.Reads has to send it there.
 	shard := t.ShardIn(env.Layout(), user)
-	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
+	local := j.run.inboxGroup != nil || env.Reads == nil || j.state.InView(shard)
 	if local {
 		if err := env.ReadsOwner(t, user, false); err != nil {
 			return nil, false, err
@@ -180,7 +180,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 }
 
 // asReader ends a live query on another user's profile when that user is dropped.
-func (r *run) asReader(spec *live.Spec) {
+func (r *run) requireProfileAccess(spec *live.Spec) {
 	if !r.readsProfile {
 		return
 	}

@@ -28,7 +28,7 @@ import (
 // rights, and then starts a job. The job sends the same text back for each step.
 
 // OpenTarget implements result.Owners.
-func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
+func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 	r := j.run
 	rights, step := cmp.Or(j.step, r).rights(j.state), r.req.Step
 	if step != nil {
@@ -49,7 +49,7 @@ func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 		r.owners.jobTable = t
 		return nil, nil
 	}
-	inserts := r.x.row(r.st).inserts
+	inserts := r.x.infoOf(r.st).inserts
 	if env.Reads != nil { // an INSERT would skip the barrier, which the checkpoint needs
 		if err := env.Reads(t, step.Shard(), !inserts); err != nil {
 			return nil, err
@@ -63,7 +63,7 @@ func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 
 // OpenInsert returns the part of an INSERT into ns.*.t that this execution does. The query engine
 // calls it after OpenTarget.
-func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, byKey bool) (
+func (j ownerResolver) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, byKey bool) (
 	ident.ShardID, *table.Span, error,
 ) {
 	r, tables := j.run, bulk.Tables{Target: target, Source: source, ByOwner: byOwner, ByKey: byKey}
@@ -79,7 +79,7 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 	return 0, nil, nil
 }
 
-func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
+func (j ownerResolver) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
 	step := j.run.req.Step
 	if step.Owner == "" { // the query engine checks the owner of each row
 		return step.Open(env.View, tables, true)
@@ -121,25 +121,25 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		}
 		zone, collation = s.TimeZone, s.Collation
 	}
-	noted := r.owners
+	owners, target := r.owners, r.owners.jobTable
 	origin, err := r.origin(nil)
 	if err != nil {
 		return nil, err
 	}
-	note := labels.Note{Use: labels.ByJob, Table: noted.jobTable.ID, Name: noted.jobTable.FullName()}
+	note := labels.Note{Use: labels.ByJob, Table: target.ID, Name: target.FullName()}
 	if err := r.x.Commits.NoteIrreversible(ctx, origin, note); err != nil {
 		return nil, err
 	}
 	var now time.Time
-	if noted.jobNow != 0 {
-		now = time.UnixMicro(noted.jobNow).UTC()
+	if owners.jobNow != 0 {
+		now = time.UnixMicro(owners.jobNow).UTC()
 	}
-	rec, err := r.x.owners.Jobs.Start(ctx, kind, noted.jobTable, &bulk.Statement{By: r.id,
+	rec, err := r.x.owners.Jobs.Start(ctx, kind, target, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
-		JSONParams: r.req.JSONParams, Source: noted.jobSource, TimeZone: zone, Collation: collation,
+		JSONParams: r.req.JSONParams, Source: owners.jobSource, TimeZone: zone, Collation: collation,
 		Now: now, WithDropped: isMigration(r.id, r.req),
 	}, identified)
-	if err == nil && kind == bulk.Insert && noted.jobSource.Table == 0 {
+	if err == nil && kind == bulk.Insert && owners.jobSource.Table == 0 {
 		// It has one step for each shard. Scripts expect their next statement to see the rows.
 		fair.Pause(ctx)
 		rec, err = r.x.owners.Jobs.Await(ctx, rec.ID)

@@ -43,7 +43,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 		return r.unknown(ctx, emit)
 	}
 	if r.req.Bind {
-		return r.mayBind() // which refuses it
+		return r.checkBindable() // which refuses it
 	}
 	ns, err := r.call().In(n.Namespace)
 	if err != nil {
@@ -58,7 +58,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	if n.ByName {
 		args[0].isObject = true
 	}
-	call := r.callAlone
+	call := r.callStandalone
 	if r.session.Tx != nil {
 		call = r.callInTransaction
 	}
@@ -70,7 +70,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 }
 
 // callAlone runs a CALL as its own transaction, as often as it takes.
-func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Result, error) {
+func (r *run) callStandalone(ctx context.Context, key string, args []argument) (*Result, error) {
 	request, err := r.request()
 	if err != nil {
 		return nil, err
@@ -82,12 +82,12 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 	if err := r.queueCall(ctx, key, turn); err != nil {
 		return nil, err
 	}
-	for left := tries; left >= 0; {
+	for left := maxReplans; left >= 0; {
 		res, err := r.tryCall(ctx, key, args, request, turn, wait)
 		if res != nil || err != nil {
 			return res, err
 		}
-		waited, err := awaitRivals(ctx, turn, wait)
+		waited, err := awaitOtherWriters(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 		}
 	}
 	return nil, fault.New(fault.TransactionConflict,
-		"the call conflicted with concurrent writes %d times in a row; run it again", tries+1)
+		"the call conflicted with concurrent writes %d times in a row; run it again", maxReplans+1)
 }
 
 // callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or
@@ -150,7 +150,7 @@ func (r *run) tryCall(
 	}
 	defer s.Release()
 	if first != nil {
-		return r.replyAgain(first)
+		return r.replyFromEarlier(first)
 	}
 	if err := r.routeToLocks(c.tx.Pending()); err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (r *run) tryCall(
 	}
 	st := commit.Statement{View: s.View, Planned: planned, Owner: r.id.Owner(), Turn: turn}
 	if c.procedure.Writes {
-		st.Request, st.OwnReads = request, c.own
+		st.Request, st.OwnReads = request, c.ownReads
 		if err := r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads); err != nil {
 			return nil, err
 		}
@@ -203,9 +203,9 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 		st.Text = "" // or each call would wait for the shards of all earlier calls' owners
 	}
 	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != "" // which is recorded there
-	acted := len(r.acted)
+	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
+		r.auditedUses, r.plannedOn, r.blockingLock = r.auditedUses[:audited], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}
@@ -298,8 +298,8 @@ func (r *run) keepReads(
 	if !c.procedure.Writes {
 		return nil
 	}
-	if c.own != nil {
-		c.reads.Merge(&c.own.Set)
+	if c.ownReads != nil {
+		c.reads.Merge(&c.ownReads.Set)
 	}
 	return r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads)
 }
@@ -347,7 +347,7 @@ func (r *run) invoke(
 		}
 	}
 	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx,
-		own: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
+		ownReads: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
 }
 
 // callerInGroup returns the acting user's membership in the request's group. It is the zero value
@@ -357,7 +357,7 @@ func (r *run) callerInGroup(v *store.View) (m group.Member, err error) {
 	switch user := r.id.Acting(); {
 	case g == "":
 	case user == "":
-		found, err = groups{r.x.groups, v}.Exists(g)
+		found, err = groupsInView{r.x.groups, v}.Exists(g)
 	default:
 		m, err = r.x.groups.Member(v, g, user)
 		found = m.Role != ""
@@ -384,7 +384,7 @@ func (r *run) recheckCalls(ctx context.Context) error {
 		if err := r.recheckCall(v, call); err != nil {
 			ns, _, _ := strings.Cut(call.Key, ".")
 			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // the refusal may not last
-				return r.meet(lock)
+				return r.blockOn(lock)
 			}
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
 			if r.x.Reader.Doubts(refusal) { // doWithin repeats the COMMIT, which must fail likewise

@@ -77,7 +77,7 @@ func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 }
 
 // OpenOwnerValue is result.Env.Open for ns.@owner1.t and so on, which only the query engine calls.
-func (j joined) OpenOwnerValue(env *result.Env, t *ddl.Table, number int, write bool) (
+func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int, write bool) (
 	ident.UserID, error,
 ) {
 	if j.step == nil || number > len(j.step.stepOf.owners) {

@@ -41,7 +41,7 @@ type invocation struct {
 	tx        *commit.Transaction
 
 	reads    readset.Set  // of the steps, if they have the definer's rights, and of policies
-	own      *readset.Own // of an invoker's steps; nil if they are not validated
+	ownReads *readset.Own // of an invoker's steps; nil if they are not validated
 	inserted commit.LastInsert
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
@@ -54,13 +54,13 @@ type invocation struct {
 
 // adjust makes the environment of a step see the call's writes, and the caller as its user.
 func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
-	groups := c.caller.joined(s)
+	groups := c.caller.ownerResolver(s)
 	groups.step = step
 	env.User, env.Groups = c.caller.id.Acting(), groups
 	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
 	env.InsertID, env.InProcedure = 0, true
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
-	env.OwnReads = c.own
+	env.OwnReads = c.ownReads
 }
 
 // runSteps adds the writes of all steps to c.tx, and returns the result of the last one.
@@ -144,7 +144,7 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 		planned, err = n.plan(ctx, s)
 		return err
 	})
-	if r.acted = n.acted; err != nil {
+	if r.auditedUses = n.auditedUses; err != nil {
 		return nil, inContext(err, "arguments")
 	}
 	defer s.Release()
@@ -226,12 +226,12 @@ func (c *invocation) runStep(
 	}
 	n := r.nested()
 	defer n.memory.Close()
-	n.id, n.st, n.stepOf, n.acted, n.usage = c.id, &step.Statement, c, nil, usage
+	n.id, n.st, n.stepOf, n.auditedUses, n.usage = c.id, &step.Statement, c, nil, usage
 	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	c.writeRefusal = nil
 	planned, err := n.plan(ctx, s)
-	c.noteActs(n.acted)
+	c.noteTableUses(n.auditedUses)
 	if err != nil {
 		return nil, err
 	}
@@ -319,7 +319,7 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 	list [][]value.Value, err error,
 ) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
-	source := &timed{Rows: rows, ctx: ctx, run: r}
+	source := &statementRows{Rows: rows, ctx: ctx, run: r}
 	for {
 		row, err := source.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -337,14 +337,14 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 
 // noteActs adds what a step did with the rows of others to the caller's audit entries. A member's
 // use of their own group is not among them.
-func (c *invocation) noteActs(acts []act) {
+func (c *invocation) noteTableUses(uses []tableUse) {
 	r := c.caller
-	for _, a := range acts {
+	for _, a := range uses {
 		if c.member != "" && a.user == r.id.Group.Owner() {
 			a.user = r.actingFor()
 		}
-		if a.user != "" && !slices.Contains(r.acted, a) {
-			r.acted = append(r.acted, a)
+		if a.user != "" && !slices.Contains(r.auditedUses, a) {
+			r.auditedUses = append(r.auditedUses, a)
 		}
 	}
 }

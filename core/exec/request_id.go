@@ -26,7 +26,7 @@ func (r *run) request() (*commit.Request, error) {
 	}
 	buf := make([]byte, 0, 512)
 	buf = append(append(buf, r.req.Namespace...), 0)
-	buf = append(append(buf, r.identifying()...), 0)
+	buf = append(append(buf, r.identifyingText()...), 0)
 	for _, p := range r.req.Params {
 		var err error
 		if buf, err = value.AppendJSON(append(buf, byte(p.Kind())), p); err != nil {
@@ -78,8 +78,8 @@ func (r *run) recordID(as ident.UserID, number int) string {
 
 // identifying returns the text of the statement, or what it is about where the text may
 // hold a password: a hash of one must not be kept.
-func (r *run) identifying() string {
-	if r.x.row(r.st).Secret {
+func (r *run) identifyingText() string {
+	if r.x.infoOf(r.st).Secret {
 		return r.st.Kind.String() + " " + statement.Object(r.st.Node, "")
 	}
 	return r.st.Text
@@ -102,7 +102,7 @@ func (r *run) commitRequest(number int) *commit.Request {
 // of one that was answered: a DROP TABLE that was late on its way must not meet the table
 // that was made since, nor an old password the new one. With a request id it goes on
 // although the client is gone, who may ask again.
-func (r *run) change(
+func (r *run) runChange(
 	ctx context.Context, emit Sink, do func(context.Context) (message string, err error),
 ) error {
 	request, err := r.request()
@@ -120,13 +120,13 @@ func (r *run) change(
 		case err != nil:
 			return err
 		case found:
-			return r.changed(emit, message)
+			return r.emitChange(emit, message)
 		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), r.timeout())
 		defer cancel()
 	}
-	r.told = nil
+	r.unrecordedAnswer = nil
 	message, err := do(ctx)
 	if err == nil && request != nil {
 		err = r.x.Commits.RecordChange(ctx, request, message)
@@ -134,29 +134,29 @@ func (r *run) change(
 	if err != nil {
 		return err
 	}
-	if r.told != nil {
-		r.told.Message = message
-		return r.answer(emit, r.told)
+	if r.unrecordedAnswer != nil {
+		r.unrecordedAnswer.Message = message
+		return r.emitAnswer(emit, r.unrecordedAnswer)
 	}
-	return r.changed(emit, message)
+	return r.emitChange(emit, message)
 }
 
 // changed emits the result of a change, or the recorded one for a repeated request.
-func (r *run) changed(emit Sink, message string) error {
-	tell := r.x.row(r.st).Tell
-	if tell == nil {
+func (r *run) emitChange(emit Sink, message string) error {
+	toAnswer := r.x.infoOf(r.st).Tell
+	if toAnswer == nil {
 		return emit(&Result{Message: message})
 	}
-	a, err := tell(message)
+	a, err := toAnswer(message)
 	if err != nil {
 		return err
 	}
-	return r.answer(emit, a)
+	return r.emitAnswer(emit, a)
 }
 
 // concludes reports whether an error ends a request that may be on its way twice. What may
 // pass is tried again by the client, with the same id.
-func (r *run) concludes(err error) bool {
+func (r *run) mustRecordFailure(err error) bool {
 	if !r.req.Retry || r.req.RequestID == "" || fault.CodeOf(err).Info().Retryable {
 		return false
 	}
@@ -166,27 +166,27 @@ func (r *run) concludes(err error) bool {
 
 // conclude records the error that the statement ended with, and returns what the client is
 // told: that error, or what a copy did that was faster.
-func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
-	request, whole, err := r.concluded()
+func (r *run) recordFailure(ctx context.Context, emit Sink, failure error) error {
+	request, isTransaction, err := r.failedRequest()
 	if err != nil {
 		return err
 	}
 	if request == nil {
-		return told
+		return failure
 	}
-	first, err := r.x.Commits.Conclude(ctx, request, r.id.Owner(), told)
+	first, err := r.x.Commits.Conclude(ctx, request, r.id.Owner(), failure)
 	switch {
 	case err != nil:
 		return err
 	case first == nil:
-		return told
-	case whole && r.st.Kind != dialect.Commit:
+		return failure
+	case isTransaction && r.st.Kind != dialect.Commit:
 		return fault.New(fault.TransactionConflict, "the transaction was committed by an earlier "+
 			"copy of this request; send the request again to get its result")
-	case whole:
-		return emit(&Result{Message: committed, Seq: first.Seq()})
+	case isTransaction:
+		return emit(&Result{Message: committedMessage, Seq: first.Seq()})
 	}
-	res, err := r.replyAgain(first)
+	res, err := r.replyFromEarlier(first)
 	if err == nil {
 		err = r.filesCommitted(ctx)
 	}
@@ -198,7 +198,7 @@ func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
 
 // concluded returns the request that ends with the statement: its own, or that of the
 // transaction which it is a part of (whole). nil when nothing of it is ever recorded.
-func (r *run) concluded() (request *commit.Request, whole bool, err error) {
+func (r *run) failedRequest() (request *commit.Request, isTransaction bool, err error) {
 	switch {
 	case r.st.Kind == dialect.Commit:
 		return r.commitRequest(r.number), true, nil

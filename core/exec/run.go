@@ -50,29 +50,29 @@ type run struct {
 	placedFor   ident.ShardID // see dispatch.Statement
 	forwardable bool          // likewise
 
-	assumed   bool // a write assumed something that was not true, so it must verify
-	overtaken bool // the last attempt of a write failed because its table was changed
-	localOnly bool // it can't use the shards of other nodes; see allowsRemote
+	mustVerify    bool // a write assumed something that was not true, so it must verify
+	schemaChanged bool // the last attempt of a write failed because its table was changed
+	localOnly     bool // it can't use the shards of other nodes; see allowsRemote
 	// readsProfile is set during planning if a user's rows are read through the option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
 	opensTemporary bool
 	guess          guessState
-	filling        ident.TableID // the hidden table that the statement inserts into; see FillTable
+	fillingTable   ident.TableID // the hidden table that the statement inserts into; see FillTable
 
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
 
-	acted []act          // for other users
-	users dispatch.Users // as they were when a write began; nil for other statements
+	auditedUses []tableUse     // for other users
+	users       dispatch.Users // as they were when a write began; nil for other statements
 
 	counts *result.WriteCounts // of the write that was done; nil before
 	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
 
-	filled *Result // of the FillTable that the statement has called, or nil
+	fillResult *Result // of the FillTable that the statement has called, or nil
 
-	told     *statement.Answer // see statement.Call.Once
-	warnings *[]string         // see statement.Call.Warnings
+	unrecordedAnswer *statement.Answer // see statement.Call.Once
+	warnings         *[]string         // see statement.Call.Warnings
 
 	process *activity.Process // of the Board; nil for what is none of its own
 	usage   *cost.Usage       // nil if the run is not measured
@@ -82,7 +82,7 @@ type run struct {
 
 	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
 	// in that query itself; nil elsewhere.
-	of *ident.GroupID
+	inboxGroup *ident.GroupID
 
 	part *predicate.Part // of a live query's result to compute; nil elsewhere
 	// overlay has the past rows that a resuming live query reads in place of the stored ones.
@@ -93,15 +93,15 @@ type run struct {
 
 	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
 
-	plannedOn *catalog.Snapshot   // of the last attempt, or nil
-	metLock   *migrationlock.Lock // that has refused the last attempt, or nil
+	plannedOn    *catalog.Snapshot   // of the last attempt, or nil
+	blockingLock *migrationlock.Lock // that has refused the last attempt, or nil
 
 	embeddings *embeddings // shared with nested runs; nil refuses EMBED
 
 	// These are set while the statement is planned.
 	owners    ownerPlan
 	validated readset.Set // see result.Env.Validated
-	own       readset.Own // see result.Env.OwnReads
+	ownReads  readset.Own // see result.Env.OwnReads
 }
 
 // rest returns the statements of the request that follow this one.
@@ -112,8 +112,9 @@ func (r *run) rest() []dialect.Statement { return r.req.After(r.number) }
 func (r *run) nested() *run {
 	n := &run{
 		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session,
-		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
-		forwardable: r.forwardable, embeddings: r.embeddings, usage: r.usage,
+		mustVerify: r.mustVerify, auditedUses: r.auditedUses, unrecordedAnswer: r.unrecordedAnswer,
+		process: r.process, files: r.files, inboxGroup: r.inboxGroup, forwardable: r.forwardable,
+		embeddings: r.embeddings, usage: r.usage,
 	}
 	n.memory.Open(r.x.Memory, payerOf(r.id))
 	return n
@@ -133,13 +134,13 @@ func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink
 	if x.Models != nil && mayEmbed(st.Parsed.Kind) {
 		both.run.embeddings = &both.embeddings
 	}
-	if err := both.run.do(ctx, sink); err != nil {
+	if err := both.run.execute(ctx, sink); err != nil {
 		return both.run.nameTimeout(ctx, err)
 	}
 	return nil
 }
 
-func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
+func (r *run) execute(ctx context.Context, sink dispatch.Sink) (err error) {
 	began := time.Now()
 	r.deadline.Init(ctx, began.Add(r.timeout()))
 	defer r.deadline.Cancel()
@@ -152,12 +153,12 @@ func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
 	r.enter(began)
 	err = errPanic // unless the statement ends
 	defer func() { r.leave(err) }()
-	return r.ended(ctx, r.doWithin(ctx, sink))
+	return r.explainKill(ctx, r.doWithin(ctx, sink))
 }
 
 // ended returns what the client is told of an error. That of a statement which was killed says so,
 // unless it says more: what a log has taken is waited for, so that nothing was written.
-func (r *run) ended(ctx context.Context, err error) error {
+func (r *run) explainKill(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || !r.process.Killed() {
 		return err
 	}
@@ -172,7 +173,7 @@ var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KIL
 
 // doWithin runs the statement in the time that ctx gives.
 func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
-	asked, told, tx := r.id, false, r.session.Tx
+	original, emitted, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
 		if r.st.Warnings != nil {
@@ -185,81 +186,84 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
 		}
-		told = true
+		emitted = true
 		return sink((*dispatch.Result)(res))
 	}
-	ran, err := r.attempt(ctx, emit, &told)
-	for until := (time.Time{}); err != nil && !told && ctx.Err() == nil; {
-		lock := r.lockBehind(err)
+	auditable, err := r.runWithCatchUp(ctx, emit, &emitted)
+	for until := (time.Time{}); err != nil && !emitted && ctx.Err() == nil; {
+		lock := r.lockCausing(err)
 		if lock == nil {
 			break
 		}
 		if until.IsZero() {
 			until = lockDeadline(ctx)
 		}
-		if err = r.waitOut(ctx, lock, until, tx != nil); err != nil {
+		if err = r.waitForMigration(ctx, lock, until, tx != nil); err != nil {
 			break
 		}
-		r.id, r.plannedOn, r.metLock = asked, nil, nil
-		ran, err = r.attempt(ctx, emit, &told)
+		r.id, r.plannedOn, r.blockingLock = original, nil, nil
+		auditable, err = r.runWithCatchUp(ctx, emit, &emitted)
 	}
-	if told {
-		if r.settleClaims(nil); err != nil && r.number > 1 { // another node would send a second result
+	if emitted {
+		if r.finishClaims(nil); err != nil && r.number > 1 { // another node would send a second result
 			err = reading.Apart(err)
 		}
 	} else {
-		r.settleClaims(err)
+		r.finishClaims(err)
 	}
 	if r.files != nil {
 		releaseFiles(ctx, r.files)
 	}
-	if err != nil && !told && !replica.IsElsewhere(err) && ctx.Err() == nil && r.concludes(err) {
-		err = r.conclude(ctx, emit, err)
+	if err != nil && !emitted && !replica.IsElsewhere(err) && ctx.Err() == nil &&
+		r.mustRecordFailure(err) {
+		err = r.recordFailure(ctx, emit, err)
 	}
-	if !ran || replica.IsElsewhere(err) {
+	if !auditable || replica.IsElsewhere(err) {
 		return err
 	}
-	if kept := r.audit(ctx, r.class(), err); err == nil {
-		err = kept
+	if auditErr := r.audit(ctx, r.class(), err); err == nil {
+		err = auditErr
 	}
 	return err
 }
 
 // attempt runs the statement, and again if it has failed because this node was behind, or a table
 // of files was missing. emit sets told.
-func (r *run) attempt(ctx context.Context, emit Sink, told *bool) (ran bool, err error) {
-	asked, tx := r.id, r.session.Tx
-	ran, err = r.once(ctx, emit)
+func (r *run) runWithCatchUp(ctx context.Context, emit Sink, emitted *bool) (
+	auditable bool, err error,
+) {
+	original, tx := r.id, r.session.Tx
+	auditable, err = r.runOnce(ctx, emit)
 	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
-	for tries := 0; !*told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
+	for tries := 0; !*emitted && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
 		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
 			break
 		}
-		r.id = asked
-		ran, err = r.once(ctx, emit)
+		r.id = original
+		auditable, err = r.runOnce(ctx, emit)
 	}
-	if !*told && r.x.Reader.Doubts(err) && !endedTransaction {
+	if !*emitted && r.x.Reader.Doubts(err) && !endedTransaction {
 		if err = r.x.Reader.CatchUp(ctx); err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+			r.id = original
+			auditable, err = r.runOnce(ctx, emit)
 		}
 	}
-	if !*told && err != nil && !r.id.ReadOnly {
+	if !*emitted && err != nil && !r.id.ReadOnly {
 		var made bool
-		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+		if made, err = r.x.createFilesTable(ctx, r.st.Kind, err); made && err == nil {
+			r.id = original
+			auditable, err = r.runOnce(ctx, emit)
 		}
 	}
-	return ran, err
+	return auditable, err
 }
 
 // maxMoves bounds how often a statement runs again because a split has moved its rows.
 const maxMoves = 8
 
 // once runs the statement. ran is false when it was refused before.
-func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
-	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
+func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error) {
+	if r.id, err = r.x.identityFor(ctx, r.id, r.st); err != nil {
 		return false, err
 	}
 	r.memory.Close() // of an earlier attempt
@@ -307,7 +311,7 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 }
 
 // named returns who runs a statement: EXECUTE may name a user and a group.
-func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.Statement) (
+func (x *Executor) identityFor(ctx context.Context, id session.Identity, st *dialect.Statement) (
 	session.Identity, error,
 ) {
 	if st.Group != "" {
@@ -320,7 +324,7 @@ func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.S
 }
 
 func (r *run) dispatch(ctx context.Context, emit Sink) error {
-	s := r.x.row(r.st)
+	s := r.x.infoOf(r.st)
 	if s.Temporary != nil && r.seesTemporary() {
 		return r.changeTemporary(ctx, emit)
 	}
@@ -336,7 +340,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 		}
 	}
 	if s.Change != nil {
-		return r.change(ctx, emit, func(ctx context.Context) (string, error) {
+		return r.runChange(ctx, emit, func(ctx context.Context) (string, error) {
 			c := r.call()
 			if err := c.MayRun(&s.Row); err != nil {
 				return "", err
@@ -345,7 +349,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 				return "", err
 			}
 			message, err := s.Change(ctx, c)
-			r.told, r.warnings = c.Once, c.Warnings
+			r.unrecordedAnswer, r.warnings = c.Once, c.Warnings
 			return message, err
 		})
 	}
@@ -359,14 +363,14 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	if s.own != nil {
-		return s.own(r, ctx, emit)
+	if s.handler != nil {
+		return s.handler(r, ctx, emit)
 	}
 	a, err := s.Run(ctx, r.call())
 	if err != nil {
 		return err
 	}
-	return r.answer(emit, a)
+	return r.emitAnswer(emit, a)
 }
 
 // env is what package sql sees of the run, on a state that the caller keeps.
@@ -374,16 +378,16 @@ func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
 		env      result.Env
 		rights   groupCheckingRights
-		groups   joined
+		groups   ownerResolver
 		roles    cachedGroups
 		embedder result.Embeddings
-	}{env: r.x.Env, groups: r.joined(s)}
-	all.roles.groups = all.groups.groups
+	}{env: r.x.Env, groups: r.ownerResolver(s)}
+	all.roles.groupsInView = all.groups.groupsInView
 	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
 	env, rights := &all.env, &all.rights.Rights
 	env.Catalog, env.View, env.Reads, env.Replica = s.Catalog, s.View, s.Reads(), s
-	if r.filling != 0 {
-		env.Catalog = s.Catalog.WithUnfinished(r.filling)
+	if r.fillingTable != 0 {
+		env.Catalog = s.Catalog.WithUnfinished(r.fillingTable)
 	}
 	env.Cold = remoteshard.Cold(s.View, env.Cold)
 	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
@@ -395,7 +399,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
-	env.Verify = r.assumed || r.x.PlanAll
+	env.Verify = r.mustVerify || r.x.PlanAll
 	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth { // an erasure must not fail
 		env.MaxKeyBytes = r.x.limits.KeyBytes
 	}
@@ -423,7 +427,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	if r.seesTemporary() {
 		env.Catalog, env.TemporaryRows = rights.Catalog, r.temporaryRows
 	}
-	env.OwnReads = r.resetOwnReads(&r.own)
+	env.OwnReads = r.resetOwnReads(&r.ownReads)
 	if r.locks != nil {
 		r.locks.Adjust(env, rights)
 	}
@@ -435,7 +439,7 @@ func (r *run) env(s *reading.State) *result.Env {
 }
 
 func (r *run) rights(s *reading.State) *access.Rights {
-	return new(r.rightsWith(s, &cachedGroups{groups: groups{r.x.groups, s.View}}))
+	return new(r.rightsWith(s, &cachedGroups{groupsInView: groupsInView{r.x.groups, s.View}}))
 }
 
 func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
@@ -447,7 +451,7 @@ func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}
 	if r.id.Role != ident.RoleUser { // who can act for nobody
-		rights.Seen = r.seen
+		rights.Seen = r.noteTableUse
 	}
 	return rights
 }
@@ -475,7 +479,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	}
 	out := &Result{Columns: res.Columns, InsertID: res.Counts.InsertID,
 		Generated: res.Counts.Generated}
-	out.Rows = &timed{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
+	out.Rows = &statementRows{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
 	if r.owners.ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
 	}
@@ -488,7 +492,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 
 // timed are rows that are read under the time of their statement, which ends
 // no later than the request that the caller of Next has.
-type timed struct {
+type statementRows struct {
 	result.Rows
 	ctx     context.Context
 	run     *run
@@ -500,7 +504,7 @@ type timed struct {
 }
 
 // Next implements result.Rows.
-func (t *timed) Next(context.Context) ([]value.Value, error) {
+func (t *statementRows) Next(context.Context) ([]value.Value, error) {
 	if t.run.process.Killed() { // rows that are there already don't look at their time
 		return nil, errKilled
 	}
@@ -545,7 +549,7 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 ) {
 	st := reading.Statement{
 		Owner: r.id.Owner(), Namespace: r.req.Namespace, Text: r.st.Text, Age: r.staleness(),
-		RequestID: r.req.RequestID, Inserts: r.x.row(r.st).inserts || r.guess != noGuess,
+		RequestID: r.req.RequestID, Inserts: r.x.infoOf(r.st).inserts || r.guess != noGuess,
 	}
 	st.AllowRemote, st.Forwardable = r.allowsRemote(), r.isForwardable()
 	if tx := r.session.Tx; tx != nil {
@@ -553,9 +557,9 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 			st.Frozen, st.Inserts = r.locks.Snapshot(), false
 		}
 	}
-	acted := len(r.acted)
+	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
+		r.auditedUses, r.plannedOn, r.blockingLock = r.auditedUses[:audited], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}

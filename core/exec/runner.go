@@ -22,7 +22,7 @@ func (r *run) call() *statement.Call {
 }
 
 // answer tells what the function of another package has answered.
-func (r *run) answer(emit Sink, a *statement.Answer) error {
+func (r *run) emitAnswer(emit Sink, a *statement.Answer) error {
 	if a.Namespace != "" {
 		r.req.Namespace = a.Namespace // for the statements behind it
 	}
@@ -33,8 +33,8 @@ func (r *run) answer(emit Sink, a *statement.Answer) error {
 		Columns: a.Columns, Rows: a.Rows, Message: a.Message, Namespace: a.Namespace,
 		Affected: a.Affected,
 	}
-	if r.filled != nil && a.Affected > 0 {
-		res.InsertID, res.Generated = r.filled.InsertID, r.filled.Generated
+	if r.fillResult != nil && a.Affected > 0 {
+		res.InsertID, res.Generated = r.fillResult.InsertID, r.fillResult.Generated
 	}
 	return emit(res)
 }
@@ -57,7 +57,7 @@ func (c *runner) System() (rows result.SystemRows, done func()) {
 
 // ActedFor implements statement.Runner.
 func (c *runner) ActedFor(ctx context.Context, user ident.UserID) {
-	e := (*run)(c).entry(nil)
+	e := (*run)(c).auditEntry(nil)
 	e.ActingFor = user
 	c.x.Audit.Act(ctx, e)
 }

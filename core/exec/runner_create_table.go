@@ -51,15 +51,15 @@ func (c *runner) FillTable(ctx context.Context, t *ddl.Table, kind dialect.Kind,
 	r := (*run)(c).nestedHere(kind, insert)
 	defer r.memory.Close()
 	defer r.claims.End(true)
-	r.filling = t.ID
+	r.fillingTable = t.ID
 	res, err := r.writeInTurn(ctx, nil)
-	if len(r.acted) > 0 {
-		r.auditActs(ctx, err)
+	if len(r.auditedUses) > 0 {
+		r.auditUses(ctx, err)
 	}
 	if err != nil {
 		return 0, notForwarded(r.explainFiles(err))
 	}
-	c.filled = res
+	c.fillResult = res
 	return res.Affected, nil
 }
 

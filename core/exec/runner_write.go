@@ -58,7 +58,7 @@ func (c *runner) Write(ctx context.Context, plan func(*command.Request) (*result
 	}
 	turn := r.x.Commits.Turn()
 	defer turn.End()
-	for left := tries; left >= 0; {
+	for left := maxReplans; left >= 0; {
 		outcome, a, err := r.tryPlanned(ctx, plan, request, turn)
 		if err == nil && outcome == commit.Written && committed != nil {
 			err = committed()
@@ -77,8 +77,8 @@ func (c *runner) Write(ctx context.Context, plan func(*command.Request) (*result
 			left--
 		}
 	}
-	return nil, fault.New(fault.TransactionConflict,
-		"the statement conflicted with concurrent writes %d times in a row; run it again", tries+1)
+	return nil, fault.New(fault.TransactionConflict, "the statement conflicted with concurrent "+
+		"writes %d times in a row; run it again", maxReplans+1)
 }
 
 // tryPlanned makes one attempt of Write outside a transaction.

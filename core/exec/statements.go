@@ -11,45 +11,45 @@ import (
 )
 
 // kind is a row of the table of statements, with what only this package has to know.
-type kind struct {
+type kindInfo struct {
 	statement.Row
-	own func(r *run, ctx context.Context, emit Sink) error // runs it, where the Row has no function
+	handler func(r *run, ctx context.Context, emit Sink) error // runs it, where the Row has no function
 
 	inserts bool   // adds rows, whose keys are checked when they are applied
-	done    string // in the answer: "3 rows inserted"
+	verb    string // in the answer: "3 rows inserted"
 }
 
 // own returns the statements about rows, which are run here. Who may is decided for each table.
-func own() map[dialect.Kind]*kind {
-	return map[dialect.Kind]*kind{
-		dialect.Select:  {own: (*run).read},
-		dialect.Insert:  {own: (*run).write, inserts: true, done: "inserted"},
-		dialect.Replace: {own: (*run).write, inserts: true, done: "written"},
-		dialect.Update:  {own: (*run).write, done: "updated"},
-		dialect.Delete:  {own: (*run).write, done: "deleted"},
-		dialect.Call:    {own: (*run).callProcedure, done: "affected"},
+func rowStatements() map[dialect.Kind]*kindInfo {
+	return map[dialect.Kind]*kindInfo{
+		dialect.Select:  {handler: (*run).read},
+		dialect.Insert:  {handler: (*run).write, inserts: true, verb: "inserted"},
+		dialect.Replace: {handler: (*run).write, inserts: true, verb: "written"},
+		dialect.Update:  {handler: (*run).write, verb: "updated"},
+		dialect.Delete:  {handler: (*run).write, verb: "deleted"},
+		dialect.Call:    {handler: (*run).callProcedure, verb: "affected"},
 
-		dialect.ShowChanges: {own: (*run).read},
-		dialect.UndoChanges: {own: (*run).undo, done: "restored"},
+		dialect.ShowChanges: {handler: (*run).read},
+		dialect.UndoChanges: {handler: (*run).undo, verb: "restored"},
 
-		dialect.Begin:    {own: (*run).begin},
-		dialect.Commit:   {own: (*run).commit},
-		dialect.Rollback: {own: (*run).rollback},
+		dialect.Begin:    {handler: (*run).begin},
+		dialect.Commit:   {handler: (*run).commit},
+		dialect.Rollback: {handler: (*run).rollback},
 
-		dialect.Savepoint:           {own: (*run).savepoint},
-		dialect.RollbackToSavepoint: {own: (*run).savepoint},
-		dialect.ReleaseSavepoint:    {own: (*run).savepoint},
+		dialect.Savepoint:           {handler: (*run).savepoint},
+		dialect.RollbackToSavepoint: {handler: (*run).savepoint},
+		dialect.ReleaseSavepoint:    {handler: (*run).savepoint},
 
-		dialect.ClearCache: {own: (*run).clearCache, Row: statement.Row{Who: access.DBA, Local: true}},
+		dialect.ClearCache: {handler: (*run).clearCache, Row: statement.Row{Who: access.DBA, Local: true}},
 	}
 }
 
 // kinds returns all statements there are: those of this package and of others.
-func kinds(others []statement.Table) map[dialect.Kind]*kind {
-	all := own()
+func allKinds(others []statement.Table) map[dialect.Kind]*kindInfo {
+	all := rowStatements()
 	for _, t := range others {
 		for k, row := range t {
-			all[k] = &kind{Row: *row}
+			all[k] = &kindInfo{Row: *row}
 		}
 	}
 	return all
@@ -64,13 +64,13 @@ func (x *Executor) Row(k dialect.Kind) *statement.Row {
 }
 
 // row returns what there is to know of a statement.
-func (x *Executor) row(st *dialect.Statement) *kind { return x.kind(st.Kind) }
+func (x *Executor) infoOf(st *dialect.Statement) *kindInfo { return x.kindInfo(st.Kind) }
 
-func (x *Executor) kind(k dialect.Kind) *kind {
+func (x *Executor) kindInfo(k dialect.Kind) *kindInfo {
 	if s := x.kinds[k]; s != nil {
 		return s
 	}
-	return &kind{own: (*run).unknown}
+	return &kindInfo{handler: (*run).unknown}
 }
 
 func (r *run) unknown(context.Context, Sink) error {

@@ -8,8 +8,8 @@ import (
 
 // TestOwn_saysWhatWasDone is inside the package since the table is nobody else's business.
 func TestOwn_saysWhatWasDone(t *testing.T) {
-	for k, s := range own() {
-		if (s.done != "") != (k.Info().Class == dialect.Write) {
+	for k, s := range rowStatements() {
+		if (s.verb != "") != (k.Info().Class == dialect.Write) {
 			t.Errorf("%s: the answer of a write says what was done", k)
 		}
 	}

@@ -89,7 +89,7 @@ func (x *Executor) subscribeOnCurrentSchema(
 	s, err := x.subscribe(ctx, id, sub)
 	if err != nil {
 		var made bool
-		if made, err = x.makesFiles(ctx, dialect.Select, err); made && err == nil {
+		if made, err = x.createFilesTable(ctx, dialect.Select, err); made && err == nil {
 			s, err = x.subscribe(ctx, id, sub)
 		}
 	}
@@ -114,14 +114,14 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		return nil, fault.New(fault.LiveUnsupportedQuery, "a live query must be a single SELECT")
 	}
 	r := &run{
-		x: x, id: id, st: &stmts[0], session: new(transaction.State), of: &sub.Of,
+		x: x, id: id, st: &stmts[0], session: new(transaction.State), inboxGroup: &sub.Of,
 		req: &dispatch.Request{Namespace: sub.Namespace, Params: q.Params, JSONParams: sub.JSONParams},
 	}
 	query, offset, opts, err := statement.Followed(r.st, sub.Options)
 	if err != nil {
 		return nil, err
 	}
-	if r.id, err = x.named(ctx, id, r.st); err != nil {
+	if r.id, err = x.identityFor(ctx, id, r.st); err != nil {
 		return nil, err
 	}
 	for _, kind := range [...]dialect.Kind{dialect.Subscribe, dialect.Select} {
@@ -147,7 +147,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	err = statement.Moved(err, offset)
 	r.st, r.req.Remote = &dialect.Statement{Kind: dialect.Subscribe}, sub.Remote
-	r.auditActs(ctx, err)
+	r.auditUses(ctx, err)
 	if err != nil {
 		return nil, dispatch.Locate(err, &stmts[0], 1)
 	}
@@ -162,9 +162,9 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		spec.Options.From = nil
 	} else {
 		spec.Part = sub.Of != ""
-		r.asMember(&spec)
+		r.requireMembership(&spec)
 		r.checkPassedRoles(&spec)
-		r.asReader(&spec)
+		r.requireProfileAccess(&spec)
 		r.restrictResume(&spec)
 	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
@@ -189,8 +189,8 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		}
 		return nil, err
 	}
-	x.settleLive(s, spec.Query.Follows())
-	x.settleViews(s, spec.Query.Views)
+	x.closeIfStale(s, spec.Query.Follows())
+	x.closeIfViewsChanged(s, spec.Query.Views)
 	s.Settle()
 	return s, nil
 }
@@ -213,9 +213,9 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 		if err == nil && spec.Query.Table.Kind == ddl.SystemTable {
 			return r.resolveGroupTable(&spec, s)
 		}
-		if err == nil && spec.User == ident.EveryGroup && r.of != nil && *r.of != "" {
-			spec.User = r.of.Owner()
-			err = inInbox(r.id, groups{r.x.groups, s.View}, *r.of, spec.Query.Table)
+		if err == nil && spec.User == ident.EveryGroup && r.inboxGroup != nil && *r.inboxGroup != "" {
+			spec.User = r.inboxGroup.Owner()
+			err = checkInInbox(r.id, groupsInView{r.x.groups, s.View}, *r.inboxGroup, spec.Query.Table)
 		}
 		return err
 	})
@@ -227,11 +227,11 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	}
 	s.Release()
 	if q := spec.Query; q.Rerun != nil {
-		again := r.newRerunner(text)
-		q.Rerun.Run = again.runWhole
+		rerun := r.newRerunner(text)
+		q.Rerun.Run = rerun.runWhole
 		if q.Rerun.Incremental != nil {
-			q.Rerun.Incremental.Run = again.runPart
-			spec.RunOverlaid = again.runOverlaid
+			q.Rerun.Incremental.Run = rerun.runPart
+			spec.RunOverlaid = rerun.runOverlaid
 		}
 	}
 	return spec, nil
@@ -260,19 +260,19 @@ func (r *run) checkLiveAnywhere(ctx context.Context, text string) error {
 // compiled, or whose shard has gone. Whoever changes a schema publishes it before
 // ending subscriptions: what was registered too late for that sees the new one here.
 // A shard is given up in the same order.
-func (x *Executor) settleLive(s *live.Subscription, follows []*ddl.Table) {
+func (x *Executor) closeIfStale(s *live.Subscription, follows []*ddl.Table) {
 	if s.Shard() != groupwatch.VirtualShard && !x.Reader.Log.Holds(s.Shard()) {
 		s.Close(live.Moved)
 	}
 	for _, t := range follows {
-		if why := x.changed(t); why != "" {
+		if why := x.tableChange(t); why != "" {
 			s.Close(why)
 		}
 	}
 }
 
 // changed says what became of a table since it was t; "" for nothing.
-func (x *Executor) changed(t *ddl.Table) live.EndReason {
+func (x *Executor) tableChange(t *ddl.Table) live.EndReason {
 	if groupwatch.TableByID(t.ID) == t {
 		return ""
 	}
@@ -299,13 +299,13 @@ func (x *Executor) Follow() error {
 	if err := x.Reader.Follow(); err != nil {
 		return err
 	}
-	x.Hub.EndChanged(x.changed)
-	x.Hub.EndChangedViews(x.changedView)
+	x.Hub.EndChanged(x.tableChange)
+	x.Hub.EndChangedViews(x.viewChange)
 	return nil
 }
 
 // again runs a live query again, with the rights of who subscribed.
-type again struct {
+type rerunner struct {
 	x   *Executor
 	id  session.Identity
 	req dispatch.Request
@@ -316,29 +316,30 @@ type again struct {
 	overlay *writeset.Set // see runOverlaid
 }
 
-func (r *run) newRerunner(text string) *again {
+func (r *run) newRerunner(text string) *rerunner {
 	req := dispatch.Request{
 		Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
 	}
-	return &again{x: r.x, id: r.id, req: req, st: dialect.Statement{Kind: dialect.Select, Text: text}}
+	st := dialect.Statement{Kind: dialect.Select, Text: text}
+	return &rerunner{x: r.x, id: r.id, req: req, st: st}
 }
 
 // runWhole implements predicate.Rerun.Run.
-func (a *again) runWhole(ctx context.Context, v *store.View, visit func([]value.Value) error) (
+func (a *rerunner) runWhole(ctx context.Context, v *store.View, visit func([]value.Value) error) (
 	[]result.Column, error,
 ) {
 	return a.run(ctx, v, nil, visit)
 }
 
 // runPart implements predicate.Incremental.Run.
-func (a *again) runPart(
+func (a *rerunner) runPart(
 	ctx context.Context, v *store.View, part predicate.Part, visit func([]value.Value) error,
 ) ([]result.Column, error) {
 	return a.run(ctx, v, &part, visit)
 }
 
 // run runs the statement on v. With a part, the rows have hidden columns after the returned ones.
-func (a *again) run(
+func (a *rerunner) run(
 	ctx context.Context, v *store.View, part *predicate.Part, visit func([]value.Value) error,
 ) (_ []result.Column, err error) {
 	req := a.req
@@ -372,7 +373,7 @@ func (a *again) run(
 }
 
 // runOverlaid implements live.Spec.RunOverlaid.
-func (a *again) runOverlaid(
+func (a *rerunner) runOverlaid(
 	ctx context.Context, v *store.View, overlay *writeset.Set, part predicate.Part,
 	visit func([]value.Value) error,
 ) ([]result.Column, error) {
@@ -382,14 +383,14 @@ func (a *again) runOverlaid(
 }
 
 // changedView returns what became of a view since it was v, or "" if it is the same.
-func (x *Executor) changedView(v *ddl.View) live.EndReason {
+func (x *Executor) viewChange(v *ddl.View) live.EndReason {
 	return live.ViewChange(v, x.Reader.Catalog.Snapshot().View(v.Namespace, v.Name))
 }
 
 // settleViews is settleLive for the views of a subscription.
-func (x *Executor) settleViews(s *live.Subscription, views []*ddl.View) {
+func (x *Executor) closeIfViewsChanged(s *live.Subscription, views []*ddl.View) {
 	for _, v := range views {
-		if why := x.changedView(v); why != "" {
+		if why := x.viewChange(v); why != "" {
 			s.Close(why)
 		}
 	}

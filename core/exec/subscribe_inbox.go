@@ -15,10 +15,10 @@ import (
 func (r *run) liveEnv(s *reading.State) *result.Env {
 	env := r.env(s)
 	env.Usage = nil // a compiled query outlives the statement
-	if r.of == nil || *r.of == "" || env.Reads == nil {
+	if r.inboxGroup == nil || *r.inboxGroup == "" || env.Reads == nil {
 		return env
 	}
-	part := inboxPart{s, env.Layout().Of(r.id.User()), env.Layout().Of(r.of.Owner())}
+	part := inboxPart{s, env.Layout().Of(r.id.User()), env.Layout().Of(r.inboxGroup.Owner())}
 	env.Replica = part
 	env.Reads = func(t *ddl.Table, shard ident.ShardID, write bool) error {
 		return part.OpenOwner(t, shard, "", write)

@@ -26,7 +26,7 @@ func (r *run) seesTemporary() bool {
 // class returns the class of the statement. A change of a temporary table's definition counts as a
 // write, since the catalogue stays as it is.
 func (r *run) class() dialect.Class {
-	if r.seesTemporary() && r.x.row(r.st).Temporary != nil {
+	if r.seesTemporary() && r.x.infoOf(r.st).Temporary != nil {
 		return dialect.Write
 	}
 	return r.st.Kind.Info().Class
@@ -41,12 +41,12 @@ func (r *run) changeTemporary(ctx context.Context, emit Sink) error {
 		return err
 	}
 	c := r.call()
-	a, err := r.x.row(r.st).Temporary(ctx, c)
+	a, err := r.x.infoOf(r.st).Temporary(ctx, c)
 	if err != nil {
 		return err
 	}
 	r.warnings = c.Warnings
-	return r.answer(emit, a)
+	return r.emitAnswer(emit, a)
 }
 
 // temporaryRows is result.Env.TemporaryRows.

@@ -11,7 +11,7 @@ import (
 
 // timeout returns the time that the statement may take.
 func (r *run) timeout() time.Duration {
-	if f := r.x.row(r.st).Timeout; f != nil {
+	if f := r.x.infoOf(r.st).Timeout; f != nil {
 		if t := f(r.st.Node); t > 0 {
 			return t
 		}

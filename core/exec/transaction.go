@@ -68,7 +68,7 @@ func (r *run) savepoint(_ context.Context, emit Sink) error {
 }
 
 // writeInside runs a write within the transaction: its rows join the set.
-func (r *run) writeInside(ctx context.Context, emit Sink) error {
+func (r *run) writeInTransaction(ctx context.Context, emit Sink) error {
 	tx := r.session.Tx
 	if a, repeats, err := tx.Again(); repeats {
 		if err != nil {
@@ -119,12 +119,12 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	return emit(r.reply(a))
 }
 
-const committed = "transaction committed"
+const committedMessage = "transaction committed"
 
 func (r *run) commit(ctx context.Context, emit Sink) error {
 	tx := r.session.Tx
 	if tx == nil {
-		return r.commitAgain(ctx, emit)
+		return r.repeatCommit(ctx, emit)
 	}
 	defer r.session.End(nil)
 	wait := r.x.transactions.CommitWait(r.locks)
@@ -148,12 +148,12 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	return emit(&Result{Message: committed, Seq: seqs})
+	return emit(&Result{Message: committedMessage, Seq: seqs})
 }
 
 // commitAgain answers a COMMIT outside of a transaction: one that is repeated
 // because its first answer was lost is answered like that.
-func (r *run) commitAgain(ctx context.Context, emit Sink) error {
+func (r *run) repeatCommit(ctx context.Context, emit Sink) error {
 	if request := r.commitRequest(r.number); request != nil {
 		state, err := r.x.Reader.Freeze(ctx, r.id)
 		if err != nil {
@@ -165,7 +165,7 @@ func (r *run) commitAgain(ctx context.Context, emit Sink) error {
 			return err
 		}
 		if first != nil {
-			return emit(&Result{Message: committed, Seq: first.Seq()})
+			return emit(&Result{Message: committedMessage, Seq: first.Seq()})
 		}
 	}
 	return transaction.ErrNotOpen

@@ -51,7 +51,7 @@ func (r *run) callForWebhook(ctx context.Context, emit Sink, call *webhook.Call)
 	r.id = session.Identity{Caller: principal.Visitor, Role: ident.RoleDBA}
 	r.forwardable = false // it uses the shards of other nodes instead
 	args := []argument{{Value: call.Body}}
-	res, err := r.callAlone(ctx, procedure.Key(call.Namespace, call.Name), args)
+	res, err := r.callStandalone(ctx, procedure.Key(call.Namespace, call.Name), args)
 	if call.Duplicate = errors.Is(err, errDuplicateEvent); call.Duplicate {
 		res, err = new(Result), nil
 	}

@@ -19,7 +19,7 @@ import (
 
 // tries is how often a statement is planned again where no single row is the reason. Attempts
 // that a change of the schema has overtaken don't count, since they are no race that it can win.
-const tries = 8
+const maxReplans = 8
 
 func (r *run) write(ctx context.Context, emit Sink) error {
 	return r.explainFiles(r.writeRows(ctx, emit))
@@ -27,12 +27,12 @@ func (r *run) write(ctx context.Context, emit Sink) error {
 
 func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	if r.req.Bind {
-		if err := r.mayBind(); err != nil {
+		if err := r.checkBindable(); err != nil {
 			return err
 		}
 	}
 	if r.session.Tx != nil {
-		return r.writeInside(ctx, emit)
+		return r.writeInTransaction(ctx, emit)
 	}
 	request, err := r.request()
 	if err != nil {
@@ -56,12 +56,12 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 }
 
 // mayBind checks whether the statement is one whose rows can be bound.
-func (r *run) mayBind() error {
+func (r *run) checkBindable() error {
 	switch {
 	case r.req.Session == nil:
 		return fault.New(fault.InvalidParameter,
 			"bind requires a WebSocket connection; send the statement over the WebSocket")
-	case !r.x.row(r.st).inserts:
+	case !r.x.infoOf(r.st).inserts:
 		return fault.New(fault.InvalidParameter,
 			"bind can only be used with INSERT and REPLACE, not with %s",
 			r.st.Kind)
@@ -80,8 +80,8 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 	defer wait.End()
 	r.guess = r.initialGuess()
 	defer func() { r.guess = noGuess }()
-	for left := tries; left >= 0; {
-		r.overtaken = false
+	for left := maxReplans; left >= 0; {
+		r.schemaChanged = false
 		res, err := r.tryWrite(ctx, request, turn, wait)
 		if res == nil && r.guess == guessing {
 			r.guess = guessFailed
@@ -92,19 +92,19 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if res != nil || err != nil {
 			return res, err
 		}
-		waited, err := awaitRivals(ctx, turn, wait)
+		waited, err := awaitOtherWriters(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
 		if waited && r.req.Beside != nil { // what goes beside would be as outdated again
 			break
 		}
-		if !waited && !r.overtaken {
+		if !waited && !r.schemaChanged {
 			left--
 		}
 	}
-	return nil, fault.New(fault.TransactionConflict,
-		"the statement conflicted with concurrent writes %d times in a row; run it again", tries+1)
+	return nil, fault.New(fault.TransactionConflict, "the statement conflicted with concurrent "+
+		"writes %d times in a row; run it again", maxReplans+1)
 }
 
 // tryWrite plans the statement on the present state and proposes it. Without a result it is to
@@ -143,7 +143,7 @@ func (r *run) tryWrite(
 	}
 	defer s.Release()
 	if first != nil {
-		return r.replyAgain(first)
+		return r.replyFromEarlier(first)
 	}
 	defer planned.Rows.Close()
 	if r.writesTemporary(planned) {
@@ -169,8 +169,8 @@ func (r *run) tryWrite(
 	}
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
-		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.own, RecordsInsertID: r.setsInsertID(),
-		Writer: r.writer(), Payer: r.payer(), Origin: origin,
+		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.ownReads,
+		Writer: r.writer(), Payer: r.payer(), Origin: origin, RecordsInsertID: r.setsInsertID(),
 	}
 	if r.req.Bind {
 		r.session.Bound.ChargeTo(r.session.Retained(r.id))
@@ -211,12 +211,12 @@ func (r *run) tryWrite(
 	case outcome == commit.Outdated:
 		err := r.awaitSchema(ctx)
 		for w := range planned.Writes.All() {
-			r.overtaken = r.overtaken || r.x.changed(w.Table) != "" ||
+			r.schemaChanged = r.schemaChanged || r.x.tableChange(w.Table) != "" ||
 				w.Keys != nil && w.Table.Former != 0 // see command.Reference
 		}
 		return nil, cmp.Or(err, ctx.Err())
 	case outcome == commit.Misjudged:
-		r.assumed = true
+		r.mustVerify = true
 	}
 	return nil, nil
 }
@@ -244,7 +244,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	}
 	res := &Result{
 		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(), Warnings: a.Warnings,
-		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
+		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.infoOf(r.st).verb,
 	}
 	if _, sums := a.EarlierFiles(); len(sums) > 0 {
 		r.earlierFiles = new(a)
@@ -260,7 +260,7 @@ func (r *run) reply(a commit.Answer) *Result {
 }
 
 // replyAgain returns the result of an earlier copy of the request.
-func (r *run) replyAgain(first *commit.Earlier) (*Result, error) {
+func (r *run) replyFromEarlier(first *commit.Earlier) (*Result, error) {
 	a, err := first.Answer()
 	if err != nil {
 		return nil, err
@@ -279,7 +279,7 @@ func (r *run) awaitSchema(ctx context.Context) error {
 		return err
 	}
 	for r.x.Reader.Catalog.Snapshot().WritesPaused() {
-		r.overtaken = true
+		r.schemaChanged = true
 		if err := retry.Sleep(ctx, pausePoll); err != nil {
 			return err
 		}

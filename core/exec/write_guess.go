@@ -20,7 +20,7 @@ const (
 
 func (r *run) initialGuess() guessState {
 	if r.req.Step == nil && r.req.Beside == nil && len(r.req.Attached) == 0 &&
-		(r.x.row(r.st).inserts || r.st.Kind == dialect.Update || r.st.Kind == dialect.Delete) {
+		(r.x.infoOf(r.st).inserts || r.st.Kind == dialect.Update || r.st.Kind == dialect.Delete) {
 		return mayGuess
 	}
 	return noGuess
@@ -31,7 +31,7 @@ func (r *run) acceptGuess(s *reading.State, planned *result.Result) bool {
 	switch {
 	case planned.Writes == nil || planned.Writes.Len() == 0: // no commit would check the result
 		return false
-	case r.x.row(r.st).inserts && !planned.Resolves:
+	case r.x.infoOf(r.st).inserts && !planned.Resolves:
 		return true
 	case r.guess != mayGuess || s.MayLagCatalog():
 		return false

@@ -13,7 +13,7 @@ import (
 
 // readAlone is Read on a server alone. A statement outside a transaction gets a new view if needed.
 func (r *Reader) readAlone(frozen *Frozen, plan func(*State) error) (*State, error) {
-	for range plannings {
+	for range maxPlannings {
 		s := r.localState(frozen)
 		err := plan(s)
 		if err == nil {

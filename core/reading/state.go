@@ -80,9 +80,9 @@ type waited struct {
 	barriersBefore uint64          // Reader.firstBarriers before the view was taken
 }
 
-// plannings bounds how often a statement is planned because something was
+// maxPlannings bounds how often a statement is planned because something was
 // missing: each names a table more, or has found a newer catalogue.
-const plannings = 16
+const maxPlannings = 16
 
 // ErrAgain has Read plan a statement again.
 var ErrAgain = fault.New(fault.TransactionConflict,
@@ -188,8 +188,8 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		return r.readAlone(st.Frozen, plan)
 	}
 	w := &waited{st: *st, blind: st.Inserts, shards: r.needed(st)}
-	for attempt := range plannings {
-		w.scope.All = attempt >= plannings/2 // or each view might block another of many owners
+	for attempt := range maxPlannings {
+		w.scope.All = attempt >= maxPlannings/2 // or each view might block another of many owners
 		s := &State{reader: r, waited: w}
 		err := s.begin(ctx)
 		if store.IsMoved(err) { // a shard is ahead of this node's layout, or behind it
@@ -202,7 +202,7 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 			return nil, err
 		}
 		err = plan(s)
-		again, err := s.judge(ctx, err)
+		again, err := s.evaluatePlan(ctx, err)
 		if !again && err == nil {
 			if w.parsed {
 				r.noteNeed(st, w.shards, w.refuted)
@@ -277,9 +277,9 @@ func (s *State) begin(ctx context.Context) error {
 	return nil
 }
 
-// judge says whether the statement is to be planned again, after a plan that
+// evaluatePlan says whether the statement is to be planned again, after a plan that
 // ended with err.
-func (s *State) judge(ctx context.Context, err error) (again bool, _ error) {
+func (s *State) evaluatePlan(ctx context.Context, err error) (again bool, _ error) {
 	r, w := s.reader, s.waited
 	switch {
 	case w.blocked && w.st.Frozen != nil:
