@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -84,7 +85,7 @@ func (r *run) callStandalone(ctx context.Context, key string, args []argument) (
 	}
 	for left := maxReplans; left >= 0; {
 		res, err := r.tryCall(ctx, key, args, request, turn, wait)
-		if res != nil || err != nil {
+		if !errors.Is(err, errReplan) {
 			return res, err
 		}
 		waited, err := awaitOtherWriters(ctx, turn, wait)
@@ -156,7 +157,7 @@ func (r *run) tryCall(
 		return nil, err
 	}
 	if !wait.Enter(c.tx.Pending()) {
-		return nil, nil
+		return nil, errReplan
 	}
 	defer wait.Leave()
 	if err := r.locks.Acquire(s, c.tx.Pending()); err != nil {
@@ -185,9 +186,11 @@ func (r *run) tryCall(
 		res.Seq = seqs
 		return res, nil
 	case outcome == commit.Outdated:
-		return nil, r.awaitSchema(ctx)
+		if _, err := r.awaitSchema(ctx); err != nil {
+			return nil, err
+		}
 	}
-	return nil, nil
+	return nil, errReplan
 }
 
 // onCallState is onState for a CALL. The state has the latest grants and the owner's shard.

@@ -50,9 +50,8 @@ type run struct {
 	placedFor   ident.ShardID // see dispatch.Statement
 	forwardable bool          // likewise
 
-	mustVerify    bool // a write assumed something that was not true, so it must verify
-	schemaChanged bool // the last attempt of a write failed because its table was changed
-	localOnly     bool // it can't use the shards of other nodes; see allowsRemote
+	mustVerify bool // a write assumed something that was not true, so it must verify
+	localOnly  bool // it can't use the shards of other nodes; see allowsRemote
 	// readsProfile is set during planning if a user's rows are read through the option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.

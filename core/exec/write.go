@@ -15,11 +15,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // tries is how often a statement is planned again where no single row is the reason. Attempts
 // that a change of the schema has overtaken don't count, since they are no race that it can win.
 const maxReplans = 8
+
+// These outcomes of tryWrite and tryCall ask for another attempt. Both guarantee that the attempt
+// has written nothing, and neither reaches a client.
+var (
+	// errReplan means that another writer or a lock was in the way, or that an assumption was wrong.
+	errReplan = errors.New("exec: the write must be planned again")
+	// errSchemaChanged means that a schema change got ahead of the attempt. It does not count
+	// against maxReplans, because the statement has not lost a race against another writer.
+	errSchemaChanged = errors.New("exec: the schema changed while the write was planned")
+)
 
 func (r *run) write(ctx context.Context, emit Sink) error {
 	return r.explainFiles(r.writeRows(ctx, emit))
@@ -81,15 +92,15 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 	r.guess = r.initialGuess()
 	defer func() { r.guess = noGuess }()
 	for left := maxReplans; left >= 0; {
-		r.schemaChanged = false
 		res, err := r.tryWrite(ctx, request, turn, wait)
-		if res == nil && r.guess == guessing {
+		if err != nil && r.guess == guessing {
 			r.guess = guessFailed
 			if mayComeFromOldRows(err) {
 				continue
 			}
 		}
-		if res != nil || err != nil {
+		schemaChanged := errors.Is(err, errSchemaChanged)
+		if !schemaChanged && !errors.Is(err, errReplan) {
 			return res, err
 		}
 		waited, err := awaitOtherWriters(ctx, turn, wait)
@@ -99,7 +110,7 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if waited && r.req.Beside != nil { // what goes beside would be as outdated again
 			break
 		}
-		if !waited && !r.schemaChanged {
+		if !waited && !schemaChanged {
 			left--
 		}
 	}
@@ -153,7 +164,7 @@ func (r *run) tryWrite(
 		return nil, err
 	}
 	if r.req.Beside == nil && !wait.Enter(planned.Writes) {
-		return nil, nil
+		return nil, errReplan
 	}
 	defer wait.Leave()
 	if err := r.locks.Acquire(s, planned.Writes); err != nil {
@@ -209,16 +220,28 @@ func (r *run) tryWrite(
 	case outcome == commit.Repeated:
 		return r.reply(answer), nil
 	case outcome == commit.Outdated:
-		err := r.awaitSchema(ctx)
-		for w := range planned.Writes.All() {
-			r.schemaChanged = r.schemaChanged || r.x.tableChange(w.Table) != "" ||
-				w.Keys != nil && w.Table.Former != 0 // see command.Reference
-		}
-		return nil, cmp.Or(err, ctx.Err())
+		return nil, r.outdatedOutcome(ctx, planned.Writes)
 	case outcome == commit.Misjudged:
 		r.mustVerify = true
 	}
-	return nil, nil
+	return nil, errReplan
+}
+
+// outdatedOutcome waits for the current schema after a shard has rejected writes as outdated, and
+// returns the attempt's outcome: errSchemaChanged, errReplan or the error of the wait.
+func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
+	changed, err := r.awaitSchema(ctx)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	for w := range writes.All() {
+		changed = changed || r.x.tableChange(w.Table) != "" ||
+			w.Keys != nil && w.Table.Former != 0 // see command.Reference
+	}
+	if changed {
+		return errSchemaChanged
+	}
+	return errReplan
 }
 
 // keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
@@ -274,15 +297,10 @@ const pausePoll = 2 * time.Millisecond
 // awaitSchema is called after a shard has refused a write as outdated. It returns when the
 // catalogue is current and no rewrite pauses writes. The paused table need not be one that the
 // statement writes: it may be the parent of a foreign key.
-func (r *run) awaitSchema(ctx context.Context) error {
-	if err := r.x.Reader.CatchUp(ctx); err != nil {
-		return err
+func (r *run) awaitSchema(ctx context.Context) (wasPaused bool, err error) {
+	err = r.x.Reader.CatchUp(ctx)
+	for err == nil && r.x.Reader.Catalog.Snapshot().WritesPaused() {
+		wasPaused, err = true, retry.Sleep(ctx, pausePoll)
 	}
-	for r.x.Reader.Catalog.Snapshot().WritesPaused() {
-		r.schemaChanged = true
-		if err := retry.Sleep(ctx, pausePoll); err != nil {
-			return err
-		}
-	}
-	return nil
+	return wasPaused, err
 }

@@ -201,17 +201,19 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		if err != nil {
 			return nil, err
 		}
-		err = plan(s)
-		again, err := s.evaluatePlan(ctx, err)
-		if !again && err == nil {
+		outcome, err := s.evaluatePlan(ctx, plan(s))
+		if outcome == planAccepted {
 			if w.parsed {
 				r.noteNeed(st, w.shards, w.refuted)
 			}
 			return s, nil
 		}
 		s.Release()
-		if !again {
+		switch outcome {
+		case planFailed:
 			return nil, err
+		case needsCatalog:
+			_ = r.CatchUp(ctx)
 		}
 	}
 	return nil, ErrAgain
@@ -277,34 +279,48 @@ func (s *State) begin(ctx context.Context) error {
 	return nil
 }
 
-// evaluatePlan says whether the statement is to be planned again, after a plan that
-// ended with err.
-func (s *State) evaluatePlan(ctx context.Context, err error) (again bool, _ error) {
+// planOutcome is what Read does after one call of its plan function.
+type planOutcome uint8
+
+const (
+	planAccepted planOutcome = iota // return the state
+	planFailed                      // return the error
+	needsNewView                    // plan again, after waiting for more shards or transactions
+	needsCatalog                    // plan again with the current catalogue
+)
+
+// evaluatePlan returns the outcome of a plan that ended with err, and adds the shards that the next
+// plan must wait for. The error is nil except with planFailed.
+func (s *State) evaluatePlan(ctx context.Context, err error) (planOutcome, error) {
 	r, w := s.reader, s.waited
 	switch {
 	case w.blocked && w.st.Frozen != nil:
-		return false, errBlocked
+		return planFailed, errBlocked
 	case len(w.missing) > 0 && w.st.Frozen != nil && w.validated &&
 		!slices.ContainsFunc(w.missing, func(id ident.ShardID) bool { return !r.CanReach(id) }):
-		err := r.widen(ctx, w.st.Frozen, w.missing)
-		return err == nil, err
+		if err := r.widen(ctx, w.st.Frozen, w.missing); err != nil {
+			return planFailed, err
+		}
+		return needsNewView, nil
 	case len(w.missing) > 0 && w.st.Frozen != nil:
-		return false, r.absent(w.st.Frozen, w.missing[0])
+		return planFailed, r.absent(w.st.Frozen, w.missing[0])
 	case len(w.missing) > 0, w.blocked:
 		w.shards = append(w.shards, w.missing...)
-		return true, nil
+		return needsNewView, nil
 	case w.old:
-		return true, r.CatchUp(ctx)
-	case err == nil, migrationlock.Refused(err):
-		return false, err
-	case len(w.skipped) > 0:
+		return needsCatalog, nil
+	case err == nil:
+		return planAccepted, nil
+	case migrationlock.Refused(err):
+		return planFailed, err
+	case len(w.skipped) > 0: // the error may come from outdated rows
 		w.blind, w.refuted = false, w.skipped
 		w.shards = append(w.shards, w.skipped...)
-		return true, nil
+		return needsNewView, nil
 	case w.st.Frozen != nil && remoteshard.IsLost(s.View):
-		return false, err
-	case fault.Is(err, fault.TransactionConflict): // a table went while it was planned
-		return true, r.CatchUp(ctx)
+		return planFailed, err
+	case fault.Is(err, fault.TransactionConflict): // a table was dropped during planning
+		return needsCatalog, nil
 	}
-	return false, err
+	return planFailed, err
 }
