@@ -34,6 +34,8 @@ type behind struct {
 	leader ident.NodeID
 	cut    error // of barriers
 	old    bool  // no shard is fresh
+
+	cutSystem bool // only the barriers of the system shard fail
 }
 
 func (b *behind) Barrier(ctx context.Context, shards ...ident.ShardID) error {
@@ -45,6 +47,9 @@ func (b *behind) Barrier(ctx context.Context, shards ...ident.ShardID) error {
 		}
 		if b.cut != nil {
 			return b.cut
+		}
+		if b.cutSystem && s == ident.SystemShard {
+			return fault.New(fault.NoQuorum, "cut off")
 		}
 		b.asked = append(b.asked, s)
 		late := b.late[s]
@@ -346,4 +351,16 @@ func TestExecutor_RepeatsOnAnotherNode(t *testing.T) {
 		}
 	}
 	p.wants(alice, "SELECT id, n FROM a.t", "1 4\n2 18")
+}
+
+// A node that can't refresh an outdated catalogue reports why, and not a conflict.
+func TestExecutor_CatalogueCannotCatchUp(t *testing.T) {
+	p := startPair(t, false)
+	p.other.run(root, "CREATE NAMESPACE a; CREATE TABLE a.t (id INT PRIMARY KEY)")
+	p.wants(alice, "SELECT * FROM a.t", "")
+	p.other.run(root, "ALTER TABLE a.t ADD COLUMN n INT")
+	p.log.cutSystem = true
+	if _, err := p.query(alice, "SELECT * FROM a.t"); !fault.Is(err, fault.NoQuorum) {
+		t.Errorf("got %v, want NO_QUORUM", err)
+	}
 }

@@ -213,7 +213,9 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		case planFailed:
 			return nil, err
 		case needsCatalog:
-			_ = r.CatchUp(ctx)
+			if err := r.CatchUp(ctx); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, ErrAgain
