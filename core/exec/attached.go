@@ -18,14 +18,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// NewFile is a file that is stored in the same command as the rows that refer to it. Its content is
-// there already.
+// NewFile is a file that is committed in the same command as the rows that refer to it. Its content
+// has already been uploaded.
 type NewFile struct {
 	ID  string
-	Sum string           // of the content
-	Who session.Identity // whose it becomes
-	// Plan returns the statement that writes its row, and what goes beside, as of now. again says
-	// that an earlier file of the command has the same content.
+	Sum string           // the content's checksum
+	Who session.Identity // the identity whose Owner gets the file
+	// Plan returns the statement that writes the file's row, and the other writes of the same command.
+	// again is true if an earlier file of the command has the same content.
 	Plan func(again bool) (row Query, beside []command.Write, err error)
 	// Release frees the content unless it has become a file. It may be nil.
 	Release func(context.Context)
@@ -33,14 +33,14 @@ type NewFile struct {
 	Committed func(context.Context) error
 }
 
-// Attached returns a file that came with a request of id's under a name of the server's, to be
-// stored with rows of t for who's owner.
+// Attached prepares an upload to be stored with rows of t. id has sent the request, attached is the
+// server's id of the upload, and who.Owner() gets the file.
 type Attached func(ctx context.Context, id session.Identity, attached string,
 	who session.Identity, t *ddl.Table) (*NewFile, error)
 
-// attach stores the contents of the files that the statement names by FILE('name'), and has their
-// ids stand there. Whose they are follows from the rows, so it is planned once before. restore puts
-// the text of the client back, and has err point into it.
+// attach stores the uploads that the statement names with FILE('name'), and replaces those
+// expressions in r.st with the files' ids. restore puts the client's text back, and converts the
+// position of an error to that text.
 func (r *run) attach(ctx context.Context, request *commit.Request) (
 	restore func(err error) error, err error,
 ) {
@@ -73,7 +73,8 @@ func errNotAttached(m dialect.FileValue) error {
 		"statement, as the form part file:%[1]s", m.Name).At(0, m.Start+1)
 }
 
-// explainFiles says why FILE('name') is no value in a statement that failed for it.
+// explainFiles replaces the INVALID_SQL of a statement that uses FILE('name') in a
+// transaction, or without an upload, with an error that gives that reason.
 func (r *run) explainFiles(err error) error {
 	if !fault.Is(err, fault.InvalidSQL) {
 		return err
@@ -92,7 +93,7 @@ func (r *run) explainFiles(err error) error {
 	return err
 }
 
-// marked returns the statement with ids in place of its files.
+// withFileIDs returns a copy of the statement in which each FILE('name') is that file's id.
 func (r *run) withFileIDs(st *dialect.Statement, marks []dialect.FileValue) *dialect.Statement {
 	var b strings.Builder
 	at := 0
@@ -109,10 +110,10 @@ func (r *run) withFileIDs(st *dialect.Statement, marks []dialect.FileValue) *dia
 	return &next
 }
 
-// anyID is as long as the ids of files, which are ULIDs.
+// placeholderID stands for a file that has no id yet. It is as long as real ids, which are ULIDs.
 const placeholderID = "00000000000000000000000000"
 
-// unmark has an error point into the text as it was sent.
+// restorePosition converts an error's position in the text of withFileIDs to the client's text.
 func restorePosition(err error, marks []dialect.FileValue) error {
 	e := fault.From(err)
 	if err == nil || e.Position == 0 {
@@ -128,8 +129,9 @@ func restorePosition(err error, marks []dialect.FileValue) error {
 	return e.At(e.Statement, pos+1)
 }
 
-// storeAttached stores the contents for the owner of the rows that the statement writes; none where
-// it writes no row, or was answered before.
+// storeAttached stores the uploads and sets r.files. They belong to the owner of the written rows,
+// so it plans the statement once to find that owner. It stores nothing if no row is written, or if
+// an earlier copy of the request has been committed.
 func (r *run) storeAttached(
 	ctx context.Context, request *commit.Request, marks []dialect.FileValue,
 ) error {
@@ -161,7 +163,7 @@ func (r *run) storeAttached(
 	if first == nil {
 		return nil
 	}
-	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have taken the files
+	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have received the uploads
 		return err
 	}
 	sender, who := r.sender(), r.id
@@ -172,7 +174,7 @@ func (r *run) storeAttached(
 			return err
 		}
 	}
-	if err := r.x.Reader.Has(who.Owner()); err != nil { // the contents are stored with the shard
+	if err := r.x.Reader.Has(who.Owner()); err != nil { // contents are stored on the shard's nodes
 		return err
 	}
 	stored := make(map[string]*NewFile)
@@ -212,7 +214,7 @@ func (r *run) filesCommitted(ctx context.Context) (err error) {
 	return err
 }
 
-// releaseFiles frees the contents that a statement has not stored.
+// releaseFiles frees the uploads that have not become files.
 func releaseFiles(ctx context.Context, files map[string]*NewFile) {
 	for _, f := range files {
 		if f != nil && f.Release != nil {

@@ -13,18 +13,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// act is the use of a table for another user.
+// tableUse records, for the audit log, that a statement has used a table for another user.
 type tableUse struct {
 	user  ident.UserID
 	table *ddl.Table // nil when the statement used none
 }
 
-// seen notes a table that is used for another user: the owner of its rows,
-// else the acting user. For the rows of a group that is the acting user, else the group.
+// noteTableUse is called for each table that the statement opens. If the rows are not the caller's
+// own, it adds an entry to r.auditedUses that names their owner. For a shared table or a group's
+// rows it names the acting user instead, if there is one.
 func (r *run) noteTableUse(t *ddl.Table, owner ident.UserID) {
 	r.noteOwnTable(t, owner)
 	_, ofGroup := owner.Group()
-	user := owner // a group keeps its mark, so that an erasure does not take it for a user
+	user := owner // a group's id keeps its prefix, so that an erasure can't mistake it for a user
 	if user == "" || user == r.id.Caller || ofGroup && r.id.As != "" {
 		user = r.id.As
 	}
@@ -34,12 +35,11 @@ func (r *run) noteTableUse(t *ddl.Table, owner ident.UserID) {
 	}
 }
 
-// auditTimeout bounds the writing of an entry for a statement that is done.
+// auditTimeout bounds the write of an audit entry after its statement has ended.
 const auditTimeout = 10 * time.Second
 
-// audit notes in the audit log what must be there of the statement, which
-// ended with err. It fails when a change of the schema or of an account could
-// not be noted.
+// audit writes the audit entries of a statement that ended with err. It returns an
+// error only if a change of the schema or of an account could not be recorded.
 func (r *run) audit(ctx context.Context, class dialect.Class, err error) error {
 	changes := class == dialect.Schema || class == dialect.Account
 	switch {
@@ -49,7 +49,7 @@ func (r *run) audit(ctx context.Context, class dialect.Class, err error) error {
 		e := r.auditEntry(err)
 		e.ActingFor, e.Object = r.actingFor(), statement.Object(r.st.Node, r.req.Namespace)
 		return r.x.Audit.Record(ctx, e)
-	case changes: // what is refused is counted, so that nobody fills the disk with it
+	case changes: // refusals are only counted, so that nobody can fill the disk with them
 		e := r.auditEntry(err)
 		e.ActingFor = r.actingFor()
 		r.x.Audit.Act(ctx, e)
@@ -59,7 +59,7 @@ func (r *run) audit(ctx context.Context, class dialect.Class, err error) error {
 	return nil
 }
 
-// auditActs counts what the statement did for other users.
+// auditUses counts in the audit log the tables that the statement has used for other users.
 func (r *run) auditUses(ctx context.Context, err error) {
 	if len(r.auditedUses) == 0 && r.actingFor() == "" {
 		return
@@ -75,7 +75,7 @@ func (r *run) auditUses(ctx context.Context, err error) {
 	}
 }
 
-// actingFor returns the other user whom the caller named, or "".
+// actingFor returns the user on whose behalf the caller acts, or "" if that is nobody else.
 func (r *run) actingFor() ident.UserID {
 	if r.id.As == r.id.Caller {
 		return ""

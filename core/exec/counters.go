@@ -45,8 +45,8 @@ func (r *run) counters() *statementCounters {
 	return (*statementCounters)(r)
 }
 
-// settleClaims hands the statement's counter values to its transaction, or ends their claims. err
-// is nil if the statement got as far as its result.
+// finishClaims passes the AUTO_INCREMENT values that the statement has reserved to its open
+// transaction, or ends their reservation. err is nil if the statement has emitted a result.
 func (r *run) finishClaims(err error) {
 	if r.req.DryRun {
 		r.claims.LeaveNoGap()

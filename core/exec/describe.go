@@ -49,8 +49,8 @@ func (x *Executor) Describe(
 	return d, err
 }
 
-// failsAnyExecution reports whether an error of binding is the statement's own fault. Others
-// depend on the values of its parameters, on the acting user, or on rows that this node lacks.
+// failsAnyExecution reports whether an error of Describe would also fail every execution. Other
+// errors depend on the parameters, on the acting user, or on rows that this node lacks.
 func failsAnyExecution(err error) bool {
 	switch fault.CodeOf(err) {
 	case fault.InvalidSQL, fault.TableNotFound, fault.ColumnNotFound, fault.NamespaceNotFound,

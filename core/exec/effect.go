@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// dispatchLabelled runs a statement that has a label and is not a write. It marks the label first,
-// so that neither a crash nor a concurrent undo can miss the statement.
+// dispatchLabelled runs a statement that has a label and is not a write. It first stores a note
+// under the label, so that UNDO CHANGES sees the statement even after a crash or while it runs.
 func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
 	effect := r.effect()
 	if effect == noEffect {
@@ -48,7 +48,8 @@ func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
 	return err
 }
 
-// changedNothing reports whether an error is a refusal, as opposed to an interruption.
+// changedNothing reports whether err proves that the statement was refused. After
+// an interruption, such as a timeout, it may have taken effect.
 func changedNothing(err error) bool {
 	info := fault.CodeOf(err).Info()
 	return replica.IsElsewhere(err) || !store.IsMoved(err) && !info.Retryable &&
@@ -76,7 +77,7 @@ func (r *run) effect() effect {
 func (r *run) discardsValues(n *ast.AlterTable) bool {
 	t, err := r.call().Table(&n.TableRef)
 	if err != nil {
-		return false // the statement reports it
+		return false // running the statement reports the error
 	}
 	var redefinitions []ddl.Action
 	for _, action := range n.Actions {
@@ -99,6 +100,6 @@ func (r *run) discardsValues(n *ast.AlterTable) bool {
 	}
 	origin := ddl.Origin{Now: r.x.Now(), MySQL: r.req.MySQL != nil}
 	next, work, err := ddl.Plan(t, redefinitions, origin)
-	sameID := func(a, b ddl.Column) bool { return a.ID == b.ID } // a column with a new one is empty
+	sameID := func(a, b ddl.Column) bool { return a.ID == b.ID } // a new id loses the values
 	return err != nil || work == ddl.CopyRows || !slices.EqualFunc(t.Columns, next.Columns, sameID)
 }

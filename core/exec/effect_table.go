@@ -2,13 +2,13 @@ package exec
 
 import "github.com/kalamdb/kalamdb-go/sql/dialect"
 
-// effect is what a statement means for an undo of its label.
+// effect classifies a statement by how it affects a later UNDO CHANGES of its label.
 type effect uint8
 
 const (
 	// noEffect changes none of an application's data or definitions.
 	noEffect effect = iota + 1
-	// changesRows writes rows with the label, and its commit stores the notes.
+	// changesRows writes rows. Its commit records the label with them.
 	changesRows
 	// changesOther changes something that an undo leaves in place, and warns of.
 	changesOther

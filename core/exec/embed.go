@@ -26,7 +26,7 @@ import (
 const (
 	// maxEmbeddings bounds the different texts of one statement or CALL.
 	maxEmbeddings = 64
-	// maxEmbedRounds bounds how often it starts again, which a CALL does for each step with EMBED.
+	// maxEmbedRounds bounds a statement's restarts. A CALL needs one for each step with EMBED.
 	maxEmbedRounds = 8
 )
 
@@ -34,21 +34,22 @@ var errLacksEmbedding = fault.New(fault.ModelUnavailable, "the value of EMBED is
 
 // embeddings holds the values of EMBED for one statement and those nested in it.
 type embeddings struct {
-	// values has the caller's, and in [1] those computed with the rights of a procedure's definer.
+	// values[0] was computed with the caller's rights, and values[1] with a procedure's definer's.
 	values [2]map[result.EmbeddingKey]value.Value
-	// missing is what the last execution lacked, or nil.
+	// missing lists the values that the last execution lacked, or is nil.
 	missing *missingEmbeddings
-	// users is nil until the statement waits for a model.
+	// users has the accounts as they were before the first model call, to detect a drop during it.
 	users dispatch.Users
 }
 
 type missingEmbeddings struct {
-	caller model.Caller // without the payer
+	caller model.Caller // Payer is set just before the model is called
 	keys   []result.EmbeddingKey
 	into   map[result.EmbeddingKey]value.Value
 }
 
-// mayEmbed reports whether statements of a kind have had no effect when an execution fails.
+// mayEmbed reports whether a kind of statement may use EMBED. That requires that a failed execution
+// has no effect, so that the statement can start again.
 func mayEmbed(k dialect.Kind) bool {
 	switch k {
 	case dialect.Select, dialect.Insert, dialect.Replace, dialect.Update, dialect.Delete,
@@ -58,7 +59,10 @@ func mayEmbed(k dialect.Kind) bool {
 	return false
 }
 
-// dispatchWithEmbeddings runs the statement, and calls the models that it needs.
+// dispatchWithEmbeddings runs the statement. If that fails with errLacksEmbedding,
+// it calls the models and runs the statement again, at most maxEmbedRounds times
+// and within the statement's timeout. That is safe because the error arises during
+// planning, before anything is proposed.
 func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error) {
 	for round := 0; ; round++ {
 		if r.embeddings != nil {
@@ -98,7 +102,7 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 	}
 }
 
-// compute makes one request to each model.
+// compute gets the missing vectors, with one request for each model, and stores them in m.into.
 func (m *missingEmbeddings) compute(ctx context.Context, models *model.Service) error {
 	for keys := m.keys; len(keys) > 0; {
 		name, try, embed := keys[0].Model, keys[0].Try, models.Embed
@@ -123,7 +127,7 @@ func (m *missingEmbeddings) compute(ctx context.Context, models *model.Service) 
 	return nil
 }
 
-// embedder is a run as result.Embeddings.
+// embedder implements result.Embeddings for a run.
 type embedder run
 
 func (r *embedder) values() *map[result.EmbeddingKey]value.Value {

@@ -1,7 +1,9 @@
-// Package exec runs one statement: it checks the caller's rights, and stores the result of a
-// request that can be retried. It runs queries, writes and calls itself: package sql plans them,
-// and their changes go through the log. Other statements are in the folders of core/statement.
-// Requests and sessions are in core/internal/request/dispatch, behind the types here.
+// Package exec runs one statement: it checks the caller's rights, and records the
+// result of a request that may be repeated. It runs queries, writes and calls
+// itself: package sql plans them, and their changes go through the log. The
+// handlers of other statements are in core/statement. Requests and sessions are
+// implemented in core/internal/request/dispatch, which the types here wrap.
+// core/route/write.go explains the whole path of a write.
 //
 // It owns no goroutine. An Executor is safe for concurrent use.
 package exec
@@ -51,42 +53,42 @@ type Limits struct {
 	SQL              dialect.Limits
 	StatementTimeout time.Duration // 0 means 60 seconds
 
-	// Of a transaction: how long it may be open, and what it may write. 0 means
-	// 60 seconds, 100,000 rows and 16 MiB.
+	// These limit how long a transaction may be open, and how much it may write. 0
+	// means 60 seconds, 100,000 rows and 16 MiB.
 	TransactionTimeout time.Duration
 	TransactionRows    int
 	TransactionBytes   int
 
-	BoundRows int // of one session; 0 means 1000
-	KeyBytes  int // of a new primary key, once encoded; 0 means 8 KiB
+	BoundRows int // most rows bound to one session (Request.Bind); 0 means 1000
+	KeyBytes  int // longest new primary key, once encoded; 0 means 8 KiB
 }
 
-// Accounts knows for whom callers may act. core/auth.Service does.
+// Accounts decides on whose behalf a caller may act. core/auth.Service implements it.
 type Accounts interface {
 	// ActAs returns the identity of a caller who acts for a user.
 	ActAs(ctx context.Context, id session.Identity, user string) (session.Identity, error)
-	// Target finds out about a user who is to be acted for.
+	// Target returns the state of the account on whose behalf a caller wants to act.
 	Target(user ident.UserID) (access.Target, error)
 }
 
-// Parts are what an Executor works with. All are required.
+// Parts are the dependencies of an Executor. They are required unless their comment allows nil.
 type Parts struct {
 	Reader     *reading.Reader
 	Commits    *commit.Writer
 	Accounts   Accounts
-	Statements []statement.Table // that are not about rows
+	Statements []statement.Table // the handlers of statements that are not about rows
 	SQL        plan.Engine
-	// Env has what all statements see alike: the store, cold rows and new ids.
+	// Env has the fields that all statements share: the store, the cold tier and the id generator.
 	Env result.Env
-	// System gives the rows of system tables in a state, to who has rights.
+	// System returns the system table rows that a caller with these rights may read in a state.
 	System func(rights *access.Rights, s *reading.State) result.SystemRows
 	Hub    *live.Hub
 	Audit  *audit.Log
 	Now    func() time.Time
-	Board  *activity.Board // of what runs here
-	// MakeFiles makes the table of files of a namespace; nil has none made.
+	Board  *activity.Board // lists and counts the statements that run on this node
+	// MakeFiles creates a namespace's table of files on first use. If it is nil, none is created.
 	MakeFiles func(context.Context, ident.NamespaceID) error
-	Attached  Attached // nil has no files stored with rows
+	Attached  Attached // nil refuses FILE('name')
 	// ResendFiles sends contents of an owner, by checksum, to the current replicas. It may be nil.
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
@@ -95,9 +97,9 @@ type Parts struct {
 	Wiring wiring.Services
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
-	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
+	// PlanAll makes every write look up its keys, and not assume that they are new. For comparisons.
 	PlanAll bool
-	Memory  *memory.Budget // that statements and transactions draw from; nil for none
+	Memory  *memory.Budget // shared by statements and transactions; nil for no limit
 	// Links signs the links of FILE_URL; nil refuses that function.
 	Links *filelink.Signer
 	// Models computes the values of EMBED; nil refuses that function.
@@ -116,9 +118,10 @@ type Executor struct {
 	kinds  map[dialect.Kind]*kindInfo
 	bound  *bound.Rows
 	owners OwnerServices  // see ServeOwners
-	gather *gather.Reader // likewise; nil without it
+	gather *gather.Reader // reads the rows of several owners; nil before ServeOwners
 
-	lookupTarget func(ident.UserID) (access.Target, error) // Accounts.Target, which would allocate
+	// lookupTarget is Accounts.Target, stored because each method value would allocate.
+	lookupTarget func(ident.UserID) (access.Target, error)
 
 	procedures *procedure.Cache
 	counters   *constraints.Counters
@@ -129,7 +132,7 @@ type Executor struct {
 	sessions     dispatch.Manager
 	transactions transaction.Manager
 
-	numbers atomic.Int64 // of statements; see activity.Process
+	numbers atomic.Int64 // the last activity.Process.Number that was assigned
 }
 
 func (l Limits) withDefaults() Limits {
@@ -185,7 +188,7 @@ func New(parts Parts, limits Limits) *Executor {
 	return x
 }
 
-// delete runs a DELETE for a user or a group, whose rows are bound to a session that ends.
+// delete implements bound.Parts.Delete: it removes an owner's bound rows when their session ends.
 func (x *Executor) delete(
 	ctx context.Context, user ident.UserID, sql string, params []value.Value,
 ) error {
@@ -225,15 +228,15 @@ func (x *Executor) runForOwner(
 	}
 	err := run(ctx, id, dispatch.Request{SQL: sql, Params: params}, sink)
 	if ofGroup && fault.Is(err, fault.GroupNotFound) {
-		return nil // they go with the group
+		return nil // the rows are deleted with the group
 	}
 	return err
 }
 
 func discard(*dispatch.Result) error { return nil }
 
-// RecoverBound removes the rows that were bound by sessions of this node before it was
-// started. What a session binds meanwhile is its own.
+// RecoverBound deletes the rows that were bound to this node's sessions before it
+// restarted. Rows that new sessions bind meanwhile are kept.
 func (x *Executor) RecoverBound(ctx context.Context) error { return x.bound.Recover(ctx) }
 
 // RemoveAbandoned removes the rows that are bound to the sessions of dead nodes.
@@ -241,10 +244,10 @@ func (x *Executor) RemoveAbandoned(ctx context.Context, isDead func(ident.NodeID
 	return x.bound.RemoveAbandoned(ctx, isDead)
 }
 
-// Unbind is RecoverBound for a node of a cluster, which tries until ctx ends.
+// Unbind is RecoverBound for a node of a cluster. It retries until it succeeds or ctx ends.
 func (x *Executor) Unbind(ctx context.Context, logger *slog.Logger) { x.bound.Unbind(ctx, logger) }
 
-// Counts tells how many statements were run, how many of them failed, and how
+// Counts returns how many statements were run, how many of them failed, and how
 // often one was planned again after a conflict.
 func (x *Executor) Counts() (statements, failures, conflicts int64) {
 	for _, c := range x.Board.Took() {
@@ -260,7 +263,7 @@ func (x *Executor) Counts() (statements, failures, conflicts int64) {
 // runs them.
 func (x *Executor) Refuse(code fault.Code) { x.Board.Refuse(code) }
 
-// Plans tells what the cache of plans has done.
+// Plans returns the metrics of the plan cache.
 func (x *Executor) Plans() (f plan.Figures) {
 	if c, ok := x.SQL.(planCache); ok {
 		f.Hits, f.Misses, f.Entries = c.PlanStats()

@@ -24,10 +24,10 @@ func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error
 	}
 	if c := s.stepOf; c != nil && !c.procedure.Invoker {
 		link.Definer = c.procedure.By
-		if s.id.Caller == principal.Visitor { // who can't run the query of a download
+		if s.id.Caller == principal.Visitor { // a visitor can't run a download's query
 			link.Creator.Caller = c.procedure.By
 		}
-		if g := c.caller.id.Group; string(l.Owner) == string(g) { // the column _owner of ns.*.t
+		if g := c.caller.id.Group; string(l.Owner) == string(g) { // _owner of ns.*.t has the bare id
 			link.Owner = g.Owner()
 		}
 		own, err := s.belongsToCaller(env, link.Owner)

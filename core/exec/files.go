@@ -17,8 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// StoreFile runs statements that write a table of files, which others may not, and has beside
-// written with their rows, in one command. It is for core/files, on the node that leads the shard.
+// StoreFile runs statements that write a table of files, which ordinary requests may not do. The
+// writes in beside are committed in the same command. It is for core/files, on the shard's leader.
 func (x *Executor) StoreFile(
 	ctx context.Context, id session.Identity, statements []Query, beside []command.Write,
 ) (done []Table, err error) {
@@ -71,8 +71,7 @@ func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) e
 	return err
 }
 
-// MayUse returns an error unless somebody may read, or write, rows of a table that are the
-// identity's Owner's.
+// MayUse returns an error unless id may read, or with write change, the rows of id.Owner() in t.
 func (x *Executor) MayUse(id session.Identity, t *ddl.Table, write bool) error {
 	v := x.Env.DB.View()
 	defer v.Release()
@@ -82,8 +81,8 @@ func (x *Executor) MayUse(id session.Identity, t *ddl.Table, write bool) error {
 	return t.RequireOwner(id.Owner())
 }
 
-// makesFiles reports whether a statement failed since a namespace has no table of files yet, and
-// makes it.
+// createFilesTable creates a namespace's table of files if its absence has caused err, and reports
+// whether it has. Otherwise it returns err.
 func (x *Executor) createFilesTable(ctx context.Context, k dialect.Kind, err error) (bool, error) {
 	ns, ok := missingFilesTable(err)
 	addsRule := k == dialect.Grant || k == dialect.Revoke || k == dialect.CreatePolicy
@@ -96,7 +95,7 @@ func (x *Executor) createFilesTable(ctx context.Context, k dialect.Kind, err err
 	return true, x.Reader.CatchUp(ctx)
 }
 
-// lacksFiles returns the namespace whose table of files was named and is not there.
+// missingFilesTable reports whether err is about a missing table of files, and in which namespace.
 func missingFilesTable(err error) (ident.NamespaceID, bool) {
 	var absent *catalog.Absent
 	if !fault.Is(err, fault.TableNotFound) || !errors.As(err, &absent) {

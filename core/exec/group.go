@@ -21,7 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// groups are those of one state.
+// groupsInView reads groups and their members from one view of the store.
 type groupsInView struct {
 	group.Reader
 	view *store.View
@@ -65,8 +65,8 @@ func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, 
 	return role, err
 }
 
-// joined are the groups whose rows ns.groups.t means: those that the user of a run belongs to,
-// of a live query one by one.
+// ownerResolver implements result.Groups and result.Owners for a run. It resolves the table names
+// that cover several owners, such as ns.groups.t (the user's groups) and ns.*.t (all owners).
 type ownerResolver struct {
 	groupsInView
 	run   *run
@@ -109,8 +109,8 @@ func (j ownerResolver) Has(g ident.GroupID) (bool, error) {
 	return role != "", err
 }
 
-// Joined returns the groups that may have a user as a member, and since when, as this node has
-// them.
+// Joined returns the groups that this node lists for a user, with the time of each joining. The
+// list may include groups that the user has left.
 func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 	v := x.Env.DB.View()
 	defer v.Release()
@@ -122,14 +122,14 @@ func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 	return all, err
 }
 
-// asMember has a live query over the rows of a group end when who runs r may not read them any
-// more.
+// requireMembership sets spec.May so that a live query on a group's rows ends when the subscriber
+// may no longer read them.
 func (r *run) requireMembership(spec *live.Spec) {
 	g, ok := spec.User.Group()
 	if !ok {
 		return
 	}
-	// Members share results, so each run has the rights and limits of the one who causes it.
+	// Members share results, so an evaluation has the rights and limits of the member who causes it.
 	spec.RunOwnQuery = spec.Query.Sharing.Private == ""
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
@@ -153,7 +153,7 @@ func (r *run) requireMembership(spec *live.Spec) {
 	}
 }
 
-// inInbox returns GROUP_NOT_FOUND unless ns.groups.t includes a group's rows for a caller. A
+// checkInInbox returns GROUP_NOT_FOUND unless ns.groups.t includes a group's rows for a caller. A
 // caller who acts for nobody gets the groups of their own account.
 func checkInInbox(id session.Identity, groups groupsInView, g ident.GroupID, t *ddl.Table) error {
 	role, err := groups.Role(g, id.User())
@@ -163,8 +163,9 @@ func checkInInbox(id session.Identity, groups groupsInView, g ident.GroupID, t *
 	return err
 }
 
-// recordMemberships adds to the validated reads what decides whose rows ns.groups.t or
-// ns.@members.t means. A new member brings rows that no scan has seen.
+// recordMemberships makes the commit validate the memberships that decide which
+// owners ns.groups.t or ns.@members.t covers. A new member would bring rows that no
+// scan has recorded.
 func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) error {
 	switch {
 	case !env.ValidatesReads:
@@ -182,7 +183,8 @@ func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) e
 	return nil
 }
 
-// recordDocuments records a read of an owner's document with a name, or of all of them for "".
+// recordDocuments makes the commit validate an owner's system document of kind k with the given
+// name, or all of that kind if name is "".
 func (j ownerResolver) recordDocuments(
 	env *result.Env, k *catalog.Kept, owner ident.UserID, name string,
 ) {
@@ -200,8 +202,9 @@ func (j ownerResolver) recordDocuments(
 	}, spans...)
 }
 
-// groupCheckingRights notes a table of groups that is read without a group. Every execution checks
-// the rights to its tables, so this covers views and cached plans.
+// groupCheckingRights wraps Rights to detect that a table with OWNERS = 'groups' is read without a
+// group, for withGroupWarning. Every execution checks rights, so this covers views and cached
+// plans.
 type groupCheckingRights struct {
 	access.Rights
 	run *run
@@ -221,7 +224,8 @@ func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write
 	return g.Rights.CheckTable(t, owner, write)
 }
 
-// withGroupWarning adds the warning about a forgotten group, if there is one, to a copy of a list.
+// withGroupWarning returns warnings, with one more if the statement has read a table of groups
+// without naming a group. It does not modify its argument.
 func (r *run) withGroupWarning(warnings []string) []string {
 	t := r.owners.groupTable
 	if t == nil {

@@ -17,11 +17,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// origin returns whom the history names for the statement's writes. It is nil if neither a label
-// nor the history of a table needs to know. planned may be nil.
+// origin returns the author and label that the history records for the statement's
+// writes. It is nil if there is no label and no written table has a history.
+// planned may be nil.
 //
-// A label is recorded even while no table has a history. Otherwise a later undo would miss the
-// label's first writes.
+// A label is recorded even while no table has a history. Otherwise a later undo
+// would miss the label's first writes.
 func (r *run) origin(planned *result.Result) (*row.Origin, error) {
 	if r.req.Label == "" && !writesHistory(planned) {
 		return nil, nil
@@ -62,8 +63,8 @@ func writesHistory(planned *result.Result) bool {
 	return false
 }
 
-// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards. Like
-// the statement that it takes back, it is bounded by memory and not by the limits of a transaction.
+// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards. Like the
+// statement that it reverts, it is bounded by memory and not by the limits of a transaction.
 func (r *run) commitUndo(ctx context.Context, st *commit.Statement) (
 	commit.Outcome, *Result, error,
 ) {
@@ -101,11 +102,12 @@ func (r *run) endDryRun(ctx context.Context, emit Sink) error {
 		return err
 	}
 	s.Release()
-	r.session.End(nil) // before a slow client gets its answer
+	r.session.End(nil) // now, so that a slow client does not keep the transaction open
 	return emit(&Result{Columns: listed.Columns, Rows: listed.Rows})
 }
 
-// checkDryRunCall refuses a call whose changes would show a user what the procedure hides.
+// checkDryRunCall refuses a user's dry run of a procedure with its definer's rights, because the
+// list of changes would reveal rows that the user may not read.
 func (r *run) checkDryRunCall(p *procedure.Procedure) error {
 	if !r.req.DryRun || p.Invoker || r.id.Acting() == "" {
 		return nil

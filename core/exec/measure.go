@@ -22,11 +22,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// This file puts statements, the steps of procedures and the work of live queries on the Board.
+// This file registers statements, steps of procedures and evaluations of live queries with the
+// activity.Board, which lists running work and accounts for its cost.
 
 var errPanic = fault.New(fault.Internal, "the statement panicked")
 
-// enter adds a process to the Board, and returns the record for its work.
+// enter adds a process to the Board, and returns the counters in which it must record its work.
 func (x *Executor) enter(p *activity.Process, source meter.Source) *cost.Usage {
 	p.Number, p.Cost.Source, p.Cost.SQL = x.numbers.Add(1), source, p.Statement.Text
 	x.Board.Enter(p)
@@ -35,7 +36,7 @@ func (x *Executor) enter(p *activity.Process, source meter.Source) *cost.Usage {
 
 // chargedUser returns the user in whose totals the work of an identity counts.
 func chargedUser(id *session.Identity) ident.UserID {
-	if id.Role == ident.RoleSystem { // it also cleans up in the name of erased users
+	if id.Role == ident.RoleSystem { // nobody pays: it also cleans up in the name of erased users
 		return ""
 	}
 	user := id.PaidBy()
@@ -45,10 +46,10 @@ func chargedUser(id *session.Identity) ident.UserID {
 	return user
 }
 
-// idleProcesses has zeroed processes. A new one would be 7 % of the memory of a read by key.
+// idleProcesses pools zeroed processes. Allocating one would be 7 % of the memory of a read by key.
 var idleProcesses = sync.Pool{New: func() any { return new(activity.Process) }}
 
-// releaseProcess gives up a process that has left the Board.
+// releaseProcess returns the run's process to the pool. It must have left the Board.
 func (r *run) releaseProcess() {
 	if p := r.process; p.Reusable() {
 		r.process, r.usage, *p = nil, nil, activity.Process{}
@@ -92,8 +93,8 @@ func returnedRows(res *result.Result) int64 {
 	return int64(len(res.Returned.Rows))
 }
 
-// measureStep is runStep as a process of its own. The user is charged only for the CALL, which gets
-// the rows of its steps.
+// measureStep is runStep, listed on the Board as a process of its own. The user is charged only for
+// the CALL, so the step's row counts are added to the CALL's.
 func (c *invocation) measureStep(
 	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool,
 ) (out *result.Result, err error) {
@@ -103,7 +104,7 @@ func (c *invocation) measureStep(
 		Remote: call.Remote, Trace: call.Trace, Began: time.Now(),
 	}
 	usage := x.enter(p, meter.Procedure)
-	err = errPanic // unless the step ends
+	err = errPanic // the deferred function sees this only after a panic
 	defer func() {
 		usage.RowsReturned = returnedRows(out)
 		call.Cost.RowsRead += usage.RowsRead
@@ -134,8 +135,8 @@ type liveMeter struct {
 	plan      fmt.Stringer // nil if the query engine runs the query
 }
 
-// usageKey finds the *cost.Usage in the context of a live query's work. It can't be a field of
-// again, since subscribers share that.
+// usageKey is the context key of the *cost.Usage of a live query's evaluation. That can't be a
+// field of rerunner, which subscribers share.
 type usageKey struct{}
 
 // Measure implements cost.Meter.
@@ -148,7 +149,7 @@ func (m *liveMeter) Measure(ctx context.Context, work cost.Work) (err error) {
 	ctx, p.Cancel = context.WithCancel(ctx)
 	defer p.Cancel()
 	usage := m.x.enter(p, meter.Live)
-	err = errPanic // unless the work ends
+	err = errPanic // the deferred function sees this only after a panic
 	defer func() {
 		if replica.IsElsewhere(err) { // another node runs and counts it
 			m.x.Board.Leave(p)

@@ -31,8 +31,8 @@ func rowCopySize(row []value.Value) (n int64) {
 	return 2 * n
 }
 
-// chargeWrites charges the statement for committing its writes and for sending its RETURNING
-// rows. A refusal tells the client that nothing was written, so none may follow the commit.
+// chargeWrites charges the statement's memory account for committing its writes and sending its
+// RETURNING rows. It must precede the commit, since its error implies that nothing was written.
 func (r *run) chargeWrites(planned *result.Result) error {
 	n := returnedSize(planned)
 	if w := planned.Writes; w != nil {

@@ -42,7 +42,7 @@ import (
 // share, and further ones fail at once. The memory budget already counts their large requests.
 const maxLockWaiters = 2048
 
-// passesLock reports whether a statement of a request is exempt from migrations' locks.
+// isExemptFromLocks reports whether a statement of a request is exempt from migrations' locks.
 func isExemptFromLocks(id session.Identity, req *dispatch.Request, st *dialect.Statement) bool {
 	isDirect := req.Depth <= 0 && st.Kind != dialect.Call
 	switch id.Role {
@@ -92,7 +92,7 @@ func (r *run) checkUnlocked(tables *catalog.Snapshot, writes *writeset.Set) erro
 	return nil
 }
 
-// meet records a lock for the statement to wait for, and returns its error. lock may be nil.
+// blockOn records the lock that the statement must wait for, and returns its error, or nil for nil.
 func (r *run) blockOn(lock *migrationlock.Lock) error {
 	if r.blockingLock = lock; lock == nil {
 		return nil
@@ -100,8 +100,8 @@ func (r *run) blockOn(lock *migrationlock.Lock) error {
 	return lock.Err()
 }
 
-// checkTransactionUnlocked refuses a BEGIN whose request has a statement that would meet a lock.
-// Unlike that statement, BEGIN can wait and then go on.
+// checkTransactionUnlocked refuses a BEGIN if a migration's lock would block a later statement of
+// the request. BEGIN can wait and be retried, whereas that statement would end the transaction.
 func (r *run) checkTransactionUnlocked() error {
 	tables := r.x.Reader.Catalog.Snapshot()
 	if len(tables.MigrationLocks()) == 0 {
@@ -118,9 +118,9 @@ func (r *run) checkTransactionUnlocked() error {
 	return nil
 }
 
-// lockOn returns the lock on a table that a statement or its procedure names. With orDefinitions,
-// it also returns that of a namespace whose procedure, view or missing table the statement uses,
-// and looks at the tables that policies read.
+// lockOn returns a migration's lock on a table that a statement or its procedure names, or nil.
+// With orDefinitions, it also considers the tables that policies read, and the lock on a namespace
+// whose procedure, view or missing table the statement uses.
 func (r *run) lockOn(tables *catalog.Snapshot, st *dialect.Statement, orDefinitions bool,
 ) *migrationlock.Lock {
 	locks := tables.MigrationLocks()
@@ -178,21 +178,21 @@ func lockOnText(
 	return lock
 }
 
-// lockBehind returns the lock that has caused an attempt's error or may have, or nil. If it returns
-// one, the attempt has changed nothing.
+// lockCausing returns the migration's lock that may have caused an attempt's error, or nil. If it
+// returns one, the attempt has changed nothing.
 func (r *run) lockCausing(err error) *migrationlock.Lock {
 	if fault.Is(err, fault.TransactionConflict) {
 		return r.blockingLock
 	}
-	// A failed query would end its transaction or its flow's run, and a view is invalid between the
-	// rename of a column and its own replacement.
+	// Queries wait only if failing would end a transaction or a flow's run, or if a view is invalid,
+	// as it is between the rename of a column and the view's replacement.
 	queryWaits := r.st.Kind == dialect.Select &&
 		(r.session.Tx != nil || r.req.Depth > 0 || mayBeInvalidView(err))
 	if !writesRows(r.st.Kind) && r.st.Kind != dialect.Call && !queryWaits ||
 		replica.IsElsewhere(err) || !changedNothing(err) || r.owners.jobTable != nil {
 		return nil
 	}
-	// The view of a CALL may have had a newer procedure than the catalogue.
+	// Refresh the catalogue: the CALL may have read a procedure that is newer than its locks.
 	if r.st.Kind == dialect.Call && !r.x.Reader.Alone() && r.x.Reader.Follow() != nil {
 		return nil
 	}
@@ -204,14 +204,16 @@ func (r *run) lockCausing(err error) *migrationlock.Lock {
 	return lock
 }
 
-// mayBeInvalidView includes a missing table, as which a user sees a view without its table.
+// mayBeInvalidView reports whether err may come from a view that no longer fits its tables. A user
+// gets TABLE_NOT_FOUND for a view whose table is missing.
 func mayBeInvalidView(err error) bool {
 	return fault.Is(err, fault.TableNotFound) ||
 		err != nil && fault.From(err).MySQL() == fault.MySQLInvalidView
 }
 
-// waitOut handles an attempt that has met a lock. It returns nil if the statement must run again.
-// inTransaction is set if a transaction was open before the attempt.
+// waitForMigration rolls back an attempt that a lock has blocked, and waits for the lock until a
+// deadline. It returns nil if the statement must run again. inTransaction is set if a transaction
+// was open before the attempt; the client then always gets an error.
 func (r *run) waitForMigration(
 	ctx context.Context, lock *migrationlock.Lock, until time.Time, inTransaction bool,
 ) error {
@@ -221,7 +223,7 @@ func (r *run) waitForMigration(
 	if inTransaction {
 		refusal.Message = "the transaction was rolled back: " + refusal.Message
 	}
-	if r.req.Hosted != nil || r.req.Atomic || r.req.DryRun { // whose clients send no ROLLBACK
+	if r.req.Hosted != nil || r.req.Atomic || r.req.DryRun { // these clients send no ROLLBACK
 		r.session.End(nil)
 	} else {
 		r.session.End(refusal)
@@ -262,7 +264,8 @@ func lockDeadline(ctx context.Context) time.Time {
 	return time.Now().Add(wait)
 }
 
-// awaitLock reports whether a lock has ended, or got other tables, before a deadline.
+// awaitLock waits until a migration's lock is released or covers other tables, and
+// reports whether that happened before the deadline.
 func (x *Executor) awaitLock(
 	ctx context.Context, id session.Identity, met *migrationlock.Lock, until time.Time,
 ) (bool, error) {
@@ -297,7 +300,7 @@ func (x *Executor) awaitLock(
 	}
 }
 
-// AwaitFilesUnlocked waits while a migration holds a caller's writes to the files of a namespace,
+// AwaitFilesUnlocked waits while a migration blocks a caller's writes to the files of a namespace,
 // as a statement would. It is for core/files, which checks rights before it writes.
 func (x *Executor) AwaitFilesUnlocked(
 	ctx context.Context, id session.Identity, ns ident.NamespaceID,

@@ -14,21 +14,22 @@ import (
 
 // This file isolates statements that read and then write; see docs/adr/0079-read-then-write.md.
 
-// resetOwnReads prepares own for a plan of the statement, and returns it. It returns nil if the
-// statement's own reads are not validated.
+// resetOwnReads empties own and returns it, so that a plan records there the rows that the
+// statement reads. It returns nil if the commit does not validate this statement's reads.
 func (r *run) resetOwnReads(own *readset.Own) *readset.Own {
 	records, ranges := r.session.RecordsReads(r.locks)
 	if *own = (readset.Own{}); !records || r.req.Step != nil || r.req.Beside != nil {
 		return nil
 	}
-	if r.fillingTable != 0 { // nobody else writes that table
+	if r.fillingTable != 0 { // no other statement can write the table that is being filled
 		return nil
 	}
 	own.Ranges, own.Router = ranges, (*leaderRouter)(r)
 	return own
 }
 
-// leaderRouter sends a statement to the leader of an owner's shard, where it meets its rivals.
+// leaderRouter forwards a statement to the leader of an owner's shard, so that the writers of the
+// same rows queue on one node instead of conflicting.
 type leaderRouter run
 
 // Route implements readset.Router.
@@ -48,10 +49,12 @@ func (l *leaderRouter) Route(owner ident.UserID) error {
 	return nil
 }
 
-// maxRoutedWrites is the most rows that are planned a second time in order to meet locks.
+// maxRoutedWrites is the largest write, in rows, that routeToLocks forwards. The other node has to
+// plan it again.
 const maxRoutedWrites = 1000
 
-// routeToLocks sends a write that changes stored rows to the node that has their MySQL locks.
+// routeToLocks returns an error that forwards a write to the shard's leader, if it changes stored
+// rows. The leader has the row locks of MySQL sessions.
 func (r *run) routeToLocks(writes *writeset.Set) error {
 	if !r.x.MySQLExact || writes == nil || writes.Len() > maxRoutedWrites {
 		return nil
@@ -64,7 +67,8 @@ func (r *run) routeToLocks(writes *writeset.Set) error {
 	return nil
 }
 
-// awaitRivals waits after a failed attempt, and reports whether there was anybody to wait for.
+// awaitOtherWriters waits for the writers or the lock that made an attempt fail, and reports
+// whether there were any.
 func awaitOtherWriters(ctx context.Context, turn *commit.Turn, wait *transaction.CommitWait) (
 	bool, error,
 ) {

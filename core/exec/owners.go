@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// OwnerServices are what an Executor needs for the rows of other owners: profiles, ns.@members.t
-// and ns.*.t. The engine provides them.
+// OwnerServices are the dependencies of an Executor for reading and writing other owners' rows:
+// profiles, ns.@members.t and ns.*.t. The engine provides them.
 type OwnerServices struct {
 	Nodes   *remote.Nodes
 	Members *memberwatch.Watcher
@@ -33,15 +33,15 @@ type OwnerServices struct {
 	NoWayBackTo03 upgrade.NoWayBack
 }
 
-// ownerPlan is what planning has found out about the owners that a statement uses.
+// ownerPlan has the facts that planning collects about the owners whose rows a statement uses.
 type ownerPlan struct {
-	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
-	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
-	jobSource    bulk.Source    // of that job, if it inserts
-	jobNow       int64          // of that job in Unix microseconds, if it has AS OF
-	ownTable     *ddl.Table     // see noteOwnTable
-	dumpedTable  *ddl.Table     // likewise
-	groupTable   *ddl.Table     // see groupCheckingRights
+	remoteGroups []ident.UserID // the groups of ns.groups.t that are read from other nodes
+	jobTable     *ddl.Table     // the target of a write to ns.*.t, which runs as a job
+	jobSource    bulk.Source    // the table that such a job reads, if it inserts
+	jobNow       int64          // such a job's NOW() in Unix microseconds, if it has AS OF
+	ownTable     *ddl.Table     // a table of which a dba reads only their own rows
+	dumpedTable  *ddl.Table     // a table that mysqldump reads without naming an owner
+	groupTable   *ddl.Table     // a table of groups that is read without naming a group
 }
 
 // ServeOwners enables the table names that refer to other owners. Call it before the first
@@ -110,7 +110,8 @@ func (j ownerResolver) OpenOwners(
 	return x.gather.Members(st, env.Group)
 }
 
-// OpenPast is called by the query engine for each table with AS OF. all is nil except for ns.*.t.
+// OpenPast is called by the query engine for each table with AS OF. For ns.*.t, it makes the source
+// all read the rows as of that seq; for other names, all is nil.
 func (j ownerResolver) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
 	asOf clock.Seq,
 ) error {
@@ -179,7 +180,8 @@ func (j ownerResolver) OpenProfile(
 	return remote, err == nil, err
 }
 
-// asReader ends a live query on another user's profile when that user is dropped.
+// requireProfileAccess sets spec.May so that a live query on another user's profile
+// ends when that user is dropped.
 func (r *run) requireProfileAccess(spec *live.Spec) {
 	if !r.readsProfile {
 		return
@@ -214,12 +216,12 @@ func (x *Executor) subscribeWithMembers(spec *live.Spec) (*live.Subscription, er
 	if err != nil {
 		return nil, err
 	}
-	spec.OnEnd = stop // which Subscribe's caller also calls after an error
+	spec.OnEnd = stop // after an error, the caller calls it
 	s, err := x.Hub.Subscribe(*spec)
 	if err != nil {
 		return nil, err
 	}
 	subscribed.Store(s)
-	s.MemberChanged("") // it may share a result that missed a change just now
+	s.MemberChanged("") // a result that it shares may have missed a change just now
 	return s, nil
 }

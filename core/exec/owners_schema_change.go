@@ -18,8 +18,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// awaitOwnerJobs makes a schema change wait for the writes to ns.*.t that it could cut short, and
-// refuses it if it would destroy the source of one that has failed.
+// awaitOwnerJobs makes a schema change wait for the running writes to ns.*.t that it could break.
+// It refuses the change if that would destroy data that a failed job has not yet copied.
 func (r *run) awaitOwnerJobs(ctx context.Context) error {
 	jobs, tables := r.x.owners.Jobs, r.x.Reader.Catalog.Snapshot()
 	var changed []ident.TableID
@@ -60,7 +60,7 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 		case insertsOnly && u.Kind != bulk.Insert:
 			return false
 		case isChanged(u.Target):
-			return !removes // otherwise the job's result is not wanted
+			return !removes // if the target is dropped, the job's result is not needed
 		}
 		return slices.ContainsFunc(u.Reads, isChanged)
 	})
@@ -110,8 +110,8 @@ func (r *run) alterLosses(t *ddl.Table) (losses []bulk.Loss) {
 	return losses
 }
 
-// keepsValues reports whether a MODIFY is sure not to round or replace values. It fails by itself
-// for one that is too large or too long.
+// keepsValues reports whether a MODIFY COLUMN is sure not to round or replace values. Values that
+// are too large or too long don't matter here, because they fail the statement.
 func keepsValues(old, next *ddl.Column) bool {
 	from, to := old.Type, next.Type
 	isExact := func(t ddl.Type) bool { return t.Kind == value.Decimal || t.WidensInteger(t) }

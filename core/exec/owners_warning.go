@@ -46,8 +46,8 @@ func (r *run) checkDump(ctx context.Context) error {
 }
 
 // warnOfOwnRows adds a warning to a dba's SELECT that finds nothing, because its sender probably
-// expects the rows of all users. A total over no rows counts as nothing. Warnings are sent before
-// the rows, so it reads ahead.
+// expects the rows of all users. An aggregate over no rows counts as nothing. Warnings are sent
+// before the rows, so it reads ahead.
 func (r *run) warnOfOwnRows(
 	ctx context.Context, s *reading.State, out *Result, rowsRead func() int64,
 ) {
@@ -85,11 +85,11 @@ func (r *run) isOnlyOwner(s *reading.State, t *ddl.Table) (only bool) {
 	return only
 }
 
-// readAhead is rows of which the first have been read already.
+// readAhead wraps rows whose first ones have already been read, and returns those first.
 type readAhead struct {
 	result.Rows
 	ahead [][]value.Value
-	err   error // that follows ahead
+	err   error // returned after the rows in ahead
 }
 
 func (r *readAhead) read(ctx context.Context) bool {

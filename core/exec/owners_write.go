@@ -50,7 +50,7 @@ func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, e
 		return nil, nil
 	}
 	inserts := r.x.infoOf(r.st).inserts
-	if env.Reads != nil { // an INSERT would skip the barrier, which the checkpoint needs
+	if env.Reads != nil { // as a write, an INSERT would skip the barrier that the checkpoint needs
 		if err := env.Reads(t, step.Shard(), !inserts); err != nil {
 			return nil, err
 		}
@@ -61,8 +61,9 @@ func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, e
 	return j.openStep(env, bulk.Tables{Target: t, Source: t, ByOwner: true, ByKey: true})
 }
 
-// OpenInsert returns the part of an INSERT into ns.*.t that this execution does. The query engine
-// calls it after OpenTarget.
+// OpenInsert returns the shard and the source's keys that this step of an INSERT into ns.*.t
+// covers. Before the job starts, it only records the source. The query engine calls it after
+// OpenTarget.
 func (j ownerResolver) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, byKey bool) (
 	ident.ShardID, *table.Span, error,
 ) {
@@ -140,7 +141,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		Now: now, WithDropped: isMigration(r.id, r.req),
 	}, identified)
 	if err == nil && kind == bulk.Insert && owners.jobSource.Table == 0 {
-		// It has one step for each shard. Scripts expect their next statement to see the rows.
+		// Without a source table the job is short, and scripts expect to see its rows at once.
 		fair.Pause(ctx)
 		rec, err = r.x.owners.Jobs.Await(ctx, rec.ID)
 	}
@@ -179,7 +180,9 @@ func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.S
 	return x.sessions.Run(ctx, st.By, req, discard)
 }
 
-// lookupAsRestored is lookupTarget for a step that includes the dropped users.
+// lookupAsRestored is lookupTarget, but treats a dropped user who can still be
+// restored as active. The jobs of a migration use it, so that they change those
+// users' rows too.
 func (x *Executor) lookupAsRestored(user ident.UserID) (access.Target, error) {
 	target, err := x.lookupTarget(user)
 	target.Dropped = target.Dropped && !target.Restorable

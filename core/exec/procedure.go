@@ -22,18 +22,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A CALL is planned like one large statement. All steps read one state and add their writes to a
-// commit.Transaction, so nothing has happened until that is committed. After a conflict all steps
-// run again on a newer state, which also repeats the checks of grants and membership.
+// A CALL is planned like one large statement. All steps read one state and add
+// their writes to a commit.Transaction, so nothing has happened until that is
+// committed. After a conflict all steps run again on a newer state, which also
+// repeats the checks of grants and membership.
 //
-// BEGIN and COMMIT around the steps would be simpler, but in a cluster a transaction waits for
-// every shard that its role may read, can't be forwarded to the node that has a missing shard,
-// and does not queue for contested rows.
+// BEGIN and COMMIT around the steps would be simpler, but in a cluster a
+// transaction waits for every shard that its role may read, can't be forwarded to
+// the node that has a missing shard, and does not queue for contested rows.
 //
-// In an open transaction the steps join that one, after a savepoint. Its state is old, so the
-// definition and grants are read from the present one, and again at COMMIT.
+// In an open transaction the steps join it, after a savepoint. Its state is old, so
+// the definition and grants are read from the current state, and again at COMMIT.
 //
-// The commit also validates what the steps of a definer's procedure have read.
+// The commit also validates the reads of a procedure with its definer's rights.
 
 func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	if call, ok := r.st.Node.(*webhook.Call); ok {
@@ -44,7 +45,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 		return r.unknown(ctx, emit)
 	}
 	if r.req.Bind {
-		return r.checkBindable() // which refuses it
+		return r.checkBindable() // always an error, since a CALL can't bind rows
 	}
 	ns, err := r.call().In(n.Namespace)
 	if err != nil {
@@ -70,7 +71,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	return emit(res)
 }
 
-// callAlone runs a CALL as its own transaction, as often as it takes.
+// callStandalone runs a CALL as its own transaction. It retries conflicts like writeInTurn.
 func (r *run) callStandalone(ctx context.Context, key string, args []argument) (*Result, error) {
 	request, err := r.request()
 	if err != nil {
@@ -100,8 +101,8 @@ func (r *run) callStandalone(ctx context.Context, key string, args []argument) (
 		"the call conflicted with concurrent writes %d times in a row; run it again", maxReplans+1)
 }
 
-// callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or
-// a group do, but a back end's own calls must not wait for each other, nor those of visitors.
+// callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or a
+// group do. A back end's own calls, and those of visitors, must not wait for each other.
 func (r *run) callsInOrder() bool {
 	return r.id.Caller != principal.Visitor && (r.id.Acting() != "" || r.id.Group != "")
 }
@@ -119,10 +120,10 @@ func (r *run) queueCall(ctx context.Context, key string, turn *commit.Turn) erro
 		return nil
 	}
 	fair.Pause(ctx)
-	return turn.WaitForOwner(ctx, r.id.Owner()) // tryCall reports err, unless this node was behind
+	return turn.WaitForOwner(ctx, r.id.Owner()) // tryCall reports an error of Get, if it persists
 }
 
-// tryCall makes one attempt. Without a result or an error, the call must be tried again.
+// tryCall makes one attempt of a CALL. It returns errReplan if another one is needed.
 func (r *run) tryCall(
 	ctx context.Context, key string, args []argument, request *commit.Request, turn *commit.Turn,
 	wait *transaction.CommitWait,
@@ -203,9 +204,10 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 		st.Frozen = tx.Reads
 	}
 	if !r.x.Reader.Alone() && r.namesOwners(key) {
-		st.Text = "" // or each call would wait for the shards of all earlier calls' owners
+		st.Text = "" // don't cache the shards, or each call would wait for those of all earlier owners
 	}
-	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != "" // which is recorded there
+	// A visitor needs a shard of its own only to record a request id.
+	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != ""
 	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.auditedUses, r.plannedOn, r.blockingLock = r.auditedUses[:audited], s.Catalog, nil
@@ -223,7 +225,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	})
 }
 
-// namesOwners reports whether this node knows a procedure to name owners by a value.
+// namesOwners reports whether this node's copy of a procedure uses @user(value) or @group(value).
 func (r *run) namesOwners(key string) bool {
 	v := r.x.Env.DB.View()
 	defer v.Release()
@@ -250,7 +252,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 	var c *invocation
 	var planned *result.Result
 	s, err := r.onCallState(ctx, key, func(s *reading.State) (err error) {
-		if c != nil { // an earlier attempt
+		if c != nil { // discard the writes of an earlier attempt
 			tx.RollbackTo(savepoint)
 		}
 		if c, err = r.invoke(ctx, s, present, key, tx.Transaction); err == nil {
@@ -292,7 +294,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 func (r *run) keepReads(
 	ctx context.Context, s *reading.State, c *invocation, planned *result.Result,
 ) error {
-	// A MySQL transaction has read the newest state.
+	// A MySQL transaction has read the newest state, so it needs no check now.
 	if len(planned.Columns) > 0 && !c.procedure.Invoker && !r.session.Tx.IsLocking() {
 		if err := r.x.Commits.CheckReads(ctx, s.View, &c.reads); err != nil {
 			return err
@@ -307,8 +309,8 @@ func (r *run) keepReads(
 	return r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads)
 }
 
-// invoke checks that the caller may call a procedure on the state s, with the definition and the
-// definer's account that definitions has.
+// invoke checks that the caller may call a procedure in the state s, and returns the invocation. It
+// reads the procedure and its definer's account from definitions, which may be newer than s.
 func (r *run) invoke(
 	ctx context.Context, s *reading.State, definitions *store.View, key string,
 	tx *commit.Transaction,
@@ -322,7 +324,7 @@ func (r *run) invoke(
 		return nil, err
 	}
 	r.process.Cost.Name = r.x.Board.Meter.Name("CALL " + p.FullName())
-	r.usage.RowsWritten = 0 // of an earlier attempt
+	r.usage.RowsWritten = 0 // reset the count of an earlier attempt
 	id, err := r.x.procedures.Authorize(definitions, p, r.id, member.Role)
 	if err != nil {
 		return nil, err
@@ -386,11 +388,11 @@ func (r *run) recheckCalls(ctx context.Context) error {
 	for call := range calls {
 		if err := r.recheckCall(v, call); err != nil {
 			ns, _, _ := strings.Cut(call.Key, ".")
-			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // the refusal may not last
+			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // a migration may restore it
 				return r.blockOn(lock)
 			}
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
-			if r.x.Reader.Doubts(refusal) { // doWithin repeats the COMMIT, which must fail likewise
+			if r.x.Reader.Doubts(refusal) { // a retry of the COMMIT must fail in the same way
 				r.session.End(refusal)
 			}
 			return refusal

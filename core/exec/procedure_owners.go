@@ -30,16 +30,16 @@ var (
 		"so nothing was written; check the value, or create the group with CREATE GROUP")
 )
 
-// namedOwner is the owner that a procedure.OwnerValue means in one attempt of a call.
+// namedOwner is the owner that an @user(value) or @group(value) resolves to in one attempt.
 type namedOwner struct {
-	id ident.UserID // "" if it can't be used
+	id ident.UserID // "" if the owner does not exist or may not be used
 	// lacksAccount is set for a user whose rows only a back end can have created. Writes are refused,
 	// or a typing error would credit whoever signs up under that id, with a new quota for each id.
 	lacksAccount bool
 	isNull       bool
 }
 
-// nameOwner stores the owner whose id a step has computed.
+// nameOwner resolves the value that a step has computed for o, and stores it in c.owners.
 func (c *invocation) nameOwner(o *procedure.OwnerValue, v value.Value) (err error) {
 	named := namedOwner{id: o.Parse(v), isNull: v.IsNull()}
 	if named.id != "" && !o.IsGroup { // a group is looked up on its shard, once that is open
@@ -49,7 +49,9 @@ func (c *invocation) nameOwner(o *procedure.OwnerValue, v value.Value) (err erro
 	return err
 }
 
-// checkUser looks up a user's account, and makes the commit depend on it.
+// checkUser looks up a user's account, and makes the commit fail if the account
+// changes meanwhile. The result's id is "" if the procedure may not use that user's
+// rows.
 func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	x, caller := c.caller.x, c.caller.id
 	accounts, key := catalog.KeptUsers.Table(), value.AppendKey(nil, value.NewText(string(user)))
@@ -76,7 +78,8 @@ func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	return namedOwner{id: user, lacksAccount: seq == 0}, nil
 }
 
-// OpenOwnerValue is result.Env.Open for ns.@owner1.t and so on, which only the query engine calls.
+// OpenOwnerValue is result.Env.Open for a table of @user(value) or @group(value). number counts
+// these values in the procedure, from 1. Only the query engine calls it.
 func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int, write bool) (
 	ident.UserID, error,
 ) {
@@ -90,7 +93,7 @@ func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int,
 	}
 	if named.id != "" && !(write && named.lacksAccount) {
 		exact := *env
-		exact.Named = nil // which would take a user's id for that of a group
+		exact.Named = nil // Named could mistake a user's id for a group's
 		owner, err := exact.Open(t, named.id, write)
 		isMissing := fault.Is(err, fault.GroupNotFound)
 		if _, isGroup := named.id.Group(); isGroup && (err == nil || isMissing) {

@@ -18,7 +18,8 @@ func (c *invocation) signingIn() ident.UserID {
 	return ""
 }
 
-// addJointWrites makes the account of a sign-up commit with the writes of its procedure.
+// addJointWrites adds the new account of a sign-up to the call's transaction, so that it commits
+// together with the writes of auth.on_sign_in.
 func (c *invocation) addJointWrites(ctx context.Context) error {
 	call, ok := c.caller.st.Node.(*webhook.Call)
 	if !ok || call.Joint == nil {

@@ -34,22 +34,22 @@ const maxRaised = 1000
 
 // invocation is one attempt of a CALL that the caller is allowed to make.
 type invocation struct {
-	caller    *run // pays for all memory
+	caller    *run // the run of the CALL, which is charged for the memory of all steps
 	procedure *procedure.Procedure
-	id        session.Identity // of the steps
+	id        session.Identity // the identity that the steps run with
 	member    ident.MemberRole // the caller's role in the group, if any
 	tx        *commit.Transaction
 
-	reads    readset.Set  // of the steps, if they have the definer's rights, and of policies
-	ownReads *readset.Own // of an invoker's steps; nil if they are not validated
+	reads    readset.Set  // validated at commit: the reads of policies and a definer's steps
+	ownReads *readset.Own // the reads of an invoker's steps; nil if they are not validated
 	inserted commit.LastInsert
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
-	owners   []namedOwner                      // for procedure.Owners
-	undo     labels.UndoReport                 // of all steps
+	owners   []namedOwner                      // the resolved procedure.Owners, by index
+	undo     labels.UndoReport                 // summed over all steps
 
-	readsHidden  bool  // see watchTables
-	writeRefusal error // of the current step if it writes a row; see OpenOwnerValue
+	readsHidden  bool  // a step has opened a table that the caller may not read
+	writeRefusal error // returned if the current step writes a row; see OpenOwnerValue
 }
 
 // adjust makes the environment of a step see the call's writes, and the caller as its user.
@@ -68,7 +68,7 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	last *result.Result, err error,
 ) {
 	p := c.procedure
-	c.caller.memory.Set(0) // of an earlier attempt
+	c.caller.memory.Set(0) // release the memory of an earlier attempt
 	if err := c.bindArgs(args); err != nil {
 		return nil, inContext(err, "procedure "+p.FullName())
 	}
@@ -108,8 +108,8 @@ func (c *invocation) raised(message value.Value) error {
 	return fault.New(fault.Raised, "%s", fault.Excerpt(message.Text(), maxRaised))
 }
 
-// inContext says where an error occurred. It drops the position, which points into a text that the
-// client did not send.
+// inContext prefixes an error's message with the place where it occurred. It drops the position,
+// which points into a text that the client did not send.
 func inContext(err error, where string) error {
 	if replica.IsElsewhere(err) {
 		return err
@@ -123,7 +123,7 @@ func inContext(err error, where string) error {
 type argument struct {
 	value.Value
 	fromJSON bool // it is a parameter of the request, where BYTES are base64
-	isObject bool // it is the only one, and has the arguments by name
+	isObject bool // it is the only argument: an object with the real ones by name
 }
 
 // evaluateArgs evaluates arguments with the caller's own rights, in the nested run n, which holds
@@ -188,7 +188,7 @@ func (c *invocation) bindArgs(args []argument) error {
 	if err != nil {
 		return err
 	}
-	args = slices.Clip(args) // another attempt may find other defaults
+	args = slices.Clip(args) // don't share the array: another attempt may find other defaults
 	for _, v := range defaults {
 		args = append(args, argument{Value: v})
 	}
@@ -282,7 +282,7 @@ func (c *invocation) values(step *procedure.Step) ([]value.Value, error) {
 		if !ok {
 			return nil, procedure.NoColumn(ref)
 		}
-		if list[i] = v; v.Kind() == value.Enum { // its position means nothing in another type
+		if list[i] = v; v.Kind() == value.Enum { // an ENUM's index means nothing in another type
 			list[i] = value.NewText(v.Text())
 		}
 	}
@@ -335,8 +335,8 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 	}
 }
 
-// noteActs adds what a step did with the rows of others to the caller's audit entries. A member's
-// use of their own group is not among them.
+// noteTableUses adds a step's uses of other owners' rows to the caller's audit entries. A member's
+// use of their own group is left out.
 func (c *invocation) noteTableUses(uses []tableUse) {
 	r := c.caller
 	for _, a := range uses {
@@ -349,8 +349,8 @@ func (c *invocation) noteTableUses(uses []tableUse) {
 	}
 }
 
-// watchTables makes a step report if it opens, with the definer's rights, a table that the caller
-// may not read. Its values can reach the errors of that step and of all later ones.
+// watchTables sets c.readsHidden when a step opens, with the definer's rights, a table that the
+// caller may not read. That table's values can reach the errors of this step and all later ones.
 func (c *invocation) watchTables(step *access.Rights) {
 	if c.procedure.Invoker {
 		return

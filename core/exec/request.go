@@ -19,25 +19,27 @@ type Query struct {
 	Params []value.Value
 }
 
-// Request is what a client sends: one or more statements.
+// Request holds the statements that a client sends at once, and their options.
 type Request struct {
 	SQL    string
-	Params []value.Value // with one statement only
-	// Batch are statements that have parameters of their own, in place of SQL and Params.
-	// With Atomic they are one transaction, whose seq comes as a last Result, of a COMMIT.
+	Params []value.Value // allowed only if SQL is a single statement
+	// Batch replaces SQL and Params with statements that each have their own
+	// parameters. With Atomic they are one transaction, and a last Result, of a
+	// COMMIT, has its seq.
 	Batch  []Query
 	Atomic bool
-	// JSONParams says that all parameters came as JSON, where BYTES are base64.
+	// JSONParams is set if all parameters came as JSON, where BYTES are base64.
 	JSONParams bool
-	// Retry says that the request was sent before and had no answer, or one that it may
-	// succeed later. An error that won't pass is then what the RequestID stands for.
+	// Retry is set if the request was sent before, and got no answer or a retryable
+	// error. A permanent error is then recorded under RequestID, so that the earlier
+	// copy can't commit later.
 	Retry     bool
 	Namespace ident.NamespaceID
 	// RequestID makes writes repeatable: the same id, user and statement
 	// within 24 hours returns the first result. "" for none.
 	RequestID string
-	// MinSeq has the request wait until what it names is applied: the Result.Seq of
-	// a write, or several with commas between. "" waits for nothing.
+	// MinSeq makes the request wait until earlier writes are applied. It is the
+	// Result.Seq of a write, or several separated by commas. "" waits for nothing.
 	MinSeq string
 	// Session keeps a transaction open beyond the request; nil rolls one back
 	// that the request leaves open.
@@ -58,7 +60,7 @@ type Request struct {
 	OneRead bool
 	// OneStatement refuses a text with several statements before any of them runs.
 	OneStatement bool
-	// Shard is what another node lacked that has sent the request here, 0 for nothing.
+	// Shard is the shard for whose sake another node has forwarded the request here, or 0.
 	Shard ident.ShardID
 	// SkipForeignKeys is foreign_key_checks = 0 for the server's own statements. It is not forwarded.
 	SkipForeignKeys bool
@@ -67,14 +69,14 @@ type Request struct {
 
 	// Remote is the client's address for the audit log, "" when not known.
 	Remote string
-	// Called is how logs and lists of statements name the request; "" for its RequestID.
+	// Called is the request's name in logs and lists of statements; "" uses RequestID.
 	Called string
-	// Depth is how many flows led to the request, one to the other; 0 for a client's.
+	// Depth is the length of the chain of flows that led to the request; 0 for a client's.
 	Depth int
 	// Trace is the trace that the request belongs to, the zero value for none.
 	Trace trace.Context
 
-	// Attached are the ids of files that came with the request, by their names in it.
+	// Attached maps the names in FILE('name') to the ids of the uploads that came with the request.
 	Attached map[string]string
 
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
@@ -118,21 +120,20 @@ type Result struct {
 	Unchanged int64
 }
 
-// Sink takes the results of a request in order. An error of its own ends the
-// request.
+// Sink receives the results of a request in order. If it returns an error, the request ends.
 type Sink func(*Result) error
 
-// Table is a result read whole.
+// Table is a result whose rows are all in memory.
 type Table struct {
 	Columns  []result.Column
 	Rows     [][]value.Value
 	Affected int64
 	Message  string
 	Seq      string
-	Warnings []string // of what was taken and has no effect
+	Warnings []string // such as for a clause that was accepted but has no effect
 }
 
-// Whole reads a result whole. It is meant for small ones.
+// Whole reads all rows of a result into memory. It is meant for small results.
 func (r *Result) Whole(ctx context.Context) (t Table, err error) {
 	t = Table{Columns: r.Columns, Affected: r.Affected, Message: r.Message, Seq: r.Seq}
 	if r.Rows != nil {
@@ -142,7 +143,7 @@ func (r *Result) Whole(ctx context.Context) (t Table, err error) {
 	return t, err
 }
 
-// The types above are released under this package's name, so package sessions has its own.
+// The types above are released API, so package dispatch has its own copies. These convert them.
 
 func (req *Request) internal() dispatch.Request {
 	out := dispatch.Request{

@@ -19,7 +19,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// request identifies the statement when its sender may repeat it, else it is nil.
+// request returns the key and fingerprint under which the statement's result is
+// recorded, so that a repeated request gets the same result. It returns nil if
+// there is no request id.
 func (r *run) request() (*commit.Request, error) {
 	if r.req.RequestID == "" {
 		return nil, nil
@@ -40,8 +42,8 @@ func (r *run) request() (*commit.Request, error) {
 	return request, nil
 }
 
-// importDepth returns the mark of a request of kalam import, or 0. Users who may not import their
-// data can't bypass a flow in this way either.
+// importDepth returns the special Request.Depth that keeps the writes of kalam import from starting
+// flows, or 0. It is 0 for users who may not import, so that they can't bypass a flow this way.
 func (r *run) importDepth() int {
 	switch {
 	case !strings.HasPrefix(r.req.RequestID, importmark.RequestPrefix),
@@ -53,9 +55,9 @@ func (r *run) importDepth() int {
 	return importmark.OwnFile
 }
 
-// writer returns the user who has sent the statement, or for whom a back end has. It is "" for a
-// visitor, for a step that has the rights of a back end's flow, and for the server's own writes.
-// Otherwise an import would call the tools of old questions again.
+// writer returns the user who has sent the statement, or on whose behalf a back end has. It is ""
+// for a visitor, for a step with the rights of a back end's flow, and for the server's own writes.
+// Otherwise importing old messages would make an assistant's flow call their tools again.
 func (r *run) writer() ident.UserID {
 	if r.id.ExemptFromRules || r.id.Caller == principal.Visitor || r.id.Role == ident.RoleSystem {
 		return ""
@@ -63,10 +65,11 @@ func (r *run) writer() ident.UserID {
 	return r.id.Acting()
 }
 
-// payer returns who pays for the model calls that the statement's writes lead to.
+// payer returns the user who pays for the model calls that the statement's writes lead to.
 func (r *run) payer() ident.UserID { return cmp.Or(r.id.PaidBy(), commit.NoPayer) }
 
-// numbered reports whether the request is to be remembered as the last one of its client.
+// numbered reports whether the request id has a sequence number, so that it is recorded as its
+// client's latest request.
 func (r *run) numbered() bool { return command.IsNumbered(r.req.RequestID) }
 
 // recordID returns the id under which a statement of the request is recorded. User ids contain no
@@ -76,8 +79,9 @@ func (r *run) recordID(as ident.UserID, number int) string {
 		r.req.RequestID
 }
 
-// identifying returns the text of the statement, or what it is about where the text may
-// hold a password: a hash of one must not be kept.
+// identifyingText returns the text that goes into the request's fingerprint. If the
+// statement may hold a password, it is only the kind and the object, since no hash
+// of a password may be stored.
 func (r *run) identifyingText() string {
 	if r.x.infoOf(r.st).Secret {
 		return r.st.Kind.String() + " " + statement.Object(r.st.Node, "")
@@ -85,8 +89,8 @@ func (r *run) identifyingText() string {
 	return r.st.Text
 }
 
-// commitRequest identifies the transaction whose COMMIT is statement number of
-// the request.
+// commitRequest is like request for a whole transaction. number is the position of
+// its COMMIT among the request's statements.
 func (r *run) commitRequest(number int) *commit.Request {
 	if r.req.RequestID == "" {
 		return nil
@@ -98,10 +102,10 @@ func (r *run) commitRequest(number int) *commit.Request {
 	return request
 }
 
-// change runs a statement that changes the catalogue or an account, unless it is a repeat
-// of one that was answered: a DROP TABLE that was late on its way must not meet the table
-// that was made since, nor an old password the new one. With a request id it goes on
-// although the client is gone, who may ask again.
+// runChange calls do, which changes the catalogue or an account, unless the request repeats one
+// that has been answered. Otherwise a delayed DROP TABLE could drop a newer table, or an old
+// password replace a new one. With a request id, do continues after the client disconnects, because
+// the client may ask for the result again.
 func (r *run) runChange(
 	ctx context.Context, emit Sink, do func(context.Context) (message string, err error),
 ) error {
@@ -141,7 +145,7 @@ func (r *run) runChange(
 	return r.emitChange(emit, message)
 }
 
-// changed emits the result of a change, or the recorded one for a repeated request.
+// emitChange emits the result of a schema or account change from its new or recorded message.
 func (r *run) emitChange(emit Sink, message string) error {
 	toAnswer := r.x.infoOf(r.st).Tell
 	if toAnswer == nil {
@@ -154,8 +158,8 @@ func (r *run) emitChange(emit Sink, message string) error {
 	return r.emitAnswer(emit, a)
 }
 
-// concludes reports whether an error ends a request that may be on its way twice. What may
-// pass is tried again by the client, with the same id.
+// mustRecordFailure reports whether err is the permanent failure of a retried write, whose earlier
+// copy may still be in flight. A retryable error is not recorded: the client sends the id again.
 func (r *run) mustRecordFailure(err error) bool {
 	if !r.req.Retry || r.req.RequestID == "" || fault.CodeOf(err).Info().Retryable {
 		return false
@@ -164,8 +168,8 @@ func (r *run) mustRecordFailure(err error) bool {
 	return class == dialect.Write || class == dialect.Transaction || r.session.Tx != nil
 }
 
-// conclude records the error that the statement ended with, and returns what the client is
-// told: that error, or what a copy did that was faster.
+// recordFailure records failure under the request's id, so that no earlier copy of the request can
+// commit afterwards, and returns it. If such a copy has already committed, it emits that result.
 func (r *run) recordFailure(ctx context.Context, emit Sink, failure error) error {
 	request, isTransaction, err := r.failedRequest()
 	if err != nil {
@@ -196,8 +200,9 @@ func (r *run) recordFailure(ctx context.Context, emit Sink, failure error) error
 	return emit(res)
 }
 
-// concluded returns the request that ends with the statement: its own, or that of the
-// transaction which it is a part of (whole). nil when nothing of it is ever recorded.
+// failedRequest returns the request under which the statement's failure is
+// recorded: its own, or that of its transaction. It returns nil if the request has
+// no COMMIT for that transaction.
 func (r *run) failedRequest() (request *commit.Request, isTransaction bool, err error) {
 	switch {
 	case r.st.Kind == dialect.Commit:

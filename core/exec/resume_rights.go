@@ -29,7 +29,7 @@ import (
 // the five seconds after a crash, and the offset between nodes.
 const clockLead = 10 * time.Second
 
-// restrictResume sets spec.MayResume. REQUIRES: asMember has been called.
+// restrictResume sets spec.MayResume by the rules above. REQUIRES: requireMembership was called.
 func (r *run) restrictResume(spec *live.Spec) {
 	x, member, tables := r.x, spec.Member, r.tablesWithRules(spec)
 	g, ofGroup := spec.User.Group()
@@ -58,8 +58,8 @@ func (r *run) restrictResume(spec *live.Spec) {
 	}
 }
 
-// grantsRecordedSince returns the seq after which SelectGranted is complete for all tables of a
-// live query, or 0 if grants don't bind the subscriber.
+// grantsRecordedSince returns the seq after which every GRANT SELECT is recorded for all tables of
+// a live query, or 0 if grants don't bind the subscriber.
 func (r *run) grantsRecordedSince(spec *live.Spec) (since clock.Seq) {
 	if !access.BoundByRules(r.id, spec.User) {
 		return 0

@@ -37,7 +37,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// run is one statement of a request being run.
+// run is the state of one statement of a request while it executes.
 type run struct {
 	x      *Executor
 	id     session.Identity
@@ -45,13 +45,13 @@ type run struct {
 	st     *dialect.Statement
 	number int
 
-	session *transaction.State // whose mutex is held
+	session *transaction.State // its mutex is held during the run
 
-	placedFor   ident.ShardID // see dispatch.Statement
-	forwardable bool          // likewise
+	placedFor   ident.ShardID // the shard for which the statement was sent to this node, or 0
+	forwardable bool          // the statement may still be sent to another node instead
 
-	mustVerify bool // a write assumed something that was not true, so it must verify
-	localOnly  bool // it can't use the shards of other nodes; see allowsRemote
+	mustVerify bool // a plan assumed wrongly that a key was new, so the next looks keys up
+	localOnly  bool // the statement may not use the shards of other nodes
 	// readsProfile is set during planning if a user's rows are read through the option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
@@ -62,28 +62,27 @@ type run struct {
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
 
-	auditedUses []tableUse     // for other users
-	users       dispatch.Users // as they were when a write began; nil for other statements
+	auditedUses []tableUse     // the tables that were used for other users
+	users       dispatch.Users // the accounts when a write began, to detect a drop; else nil
 
-	counts *result.WriteCounts // of the write that was done; nil before
-	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
+	counts *result.WriteCounts // of the completed write; nil before that
+	claims constraints.Claims  // reserved AUTO_INCREMENT values; see finishClaims
 
-	fillResult *Result // of the FillTable that the statement has called, or nil
+	fillResult *Result // the result of the statement's FillTable, or nil
 
-	unrecordedAnswer *statement.Answer // see statement.Call.Once
-	warnings         *[]string         // see statement.Call.Warnings
+	unrecordedAnswer *statement.Answer // such as a new secret; see statement.Call.Once
+	warnings         *[]string         // added to the statement's result; may be nil
 
-	process *activity.Process // of the Board; nil for what is none of its own
+	process *activity.Process // the statement's entry on the Board; nil if it is not listed
 	usage   *cost.Usage       // nil if the run is not measured
 
-	files        map[string]*NewFile // that the statement stores, by the names in it
-	earlierFiles *commit.Answer      // of an earlier copy of the request, if that stored files
+	files        map[string]*NewFile // the uploads to commit, by their names in FILE('name')
+	earlierFiles *commit.Answer      // the answer to an earlier copy that stored files, or nil
 
-	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
-	// in that query itself; nil elsewhere.
+	// inboxGroup points to Subscription.Of while a live query is compiled, and is nil otherwise.
 	inboxGroup *ident.GroupID
 
-	part *predicate.Part // of a live query's result to compute; nil elsewhere
+	part *predicate.Part // the part of a live query's result to compute; nil elsewhere
 	// overlay has the past rows that a resuming live query reads in place of the stored ones.
 	overlay *writeset.Set
 
@@ -92,15 +91,15 @@ type run struct {
 
 	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
 
-	plannedOn    *catalog.Snapshot   // of the last attempt, or nil
-	blockingLock *migrationlock.Lock // that has refused the last attempt, or nil
+	plannedOn    *catalog.Snapshot   // the catalogue of the last attempt, or nil
+	blockingLock *migrationlock.Lock // the lock that blocked the last attempt, or nil
 
 	embeddings *embeddings // shared with nested runs; nil refuses EMBED
 
 	// These are set while the statement is planned.
 	owners    ownerPlan
-	validated readset.Set // see result.Env.Validated
-	ownReads  readset.Own // see result.Env.OwnReads
+	validated readset.Set // reads that the commit validates, such as those of policies
+	ownReads  readset.Own // the statement's own reads; see resetOwnReads
 }
 
 // rest returns the statements of the request that follow this one.
@@ -119,7 +118,7 @@ func (r *run) nested() *run {
 	return n
 }
 
-// runStatement is dispatch.Manager.RunStatement.
+// runStatement implements dispatch.Manager.RunStatement. It is the entry point of every statement.
 func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink dispatch.Sink,
 ) error {
 	both := new(struct { // one allocation
@@ -148,15 +147,16 @@ func (r *run) execute(ctx context.Context, sink dispatch.Sink) (err error) {
 		ctx = job.WithDepth(ctx, r.req.Depth)
 	}
 	defer r.memory.Close()
-	defer r.claims.End(true) // after a panic
+	defer r.claims.End(true) // needed only after a panic; see finishClaims
 	r.enter(began)
-	err = errPanic // unless the statement ends
+	err = errPanic // the deferred function sees this only after a panic
 	defer func() { r.leave(err) }()
 	return r.explainKill(ctx, r.doWithin(ctx, sink))
 }
 
-// ended returns what the client is told of an error. That of a statement which was killed says so,
-// unless it says more: what a log has taken is waited for, so that nothing was written.
+// explainKill replaces the cancellation error of a killed statement with errKilled, and keeps more
+// specific errors. A command that the log has accepted is awaited despite KILL, so errKilled
+// implies that nothing was written.
 func (r *run) explainKill(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || !r.process.Killed() {
 		return err
@@ -170,7 +170,13 @@ func (r *run) explainKill(ctx context.Context, err error) error {
 
 var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KILL QUERY")
 
-// doWithin runs the statement in the time that ctx gives.
+// doWithin runs the statement until the deadline of ctx, and then records its
+// failure and its audit entries.
+//
+// It retries a statement that a migration's lock has blocked, until lockDeadline
+// (at most 10 seconds). runWithCatchUp adds the retries for a node that is behind.
+// Both are safe because they follow only a refusal, which has changed nothing, and
+// stop once a result has been emitted.
 func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 	original, emitted, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
@@ -181,7 +187,7 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
-		// A definition runs later.
+		// The query in a definition runs later, perhaps with a group, so it gets no warning.
 		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
 		}
@@ -204,7 +210,8 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		auditable, err = r.runWithCatchUp(ctx, emit, &emitted)
 	}
 	if emitted {
-		if r.finishClaims(nil); err != nil && r.number > 1 { // another node would send a second result
+		// Don't forward the rest of the request: another node would send this result again.
+		if r.finishClaims(nil); err != nil && r.number > 1 {
 			err = reading.Apart(err)
 		}
 	} else {
@@ -226,8 +233,14 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 	return err
 }
 
-// attempt runs the statement, and again if it has failed because this node was behind, or a table
-// of files was missing. emit sets told.
+// runWithCatchUp calls runOnce, and again after each of these refusals:
+//
+//   - a split has moved the rows (at most maxMoves times, and not in a
+//     transaction);
+//   - this node's catalogue or accounts may be outdated (once);
+//   - a table of files had to be created first (once).
+//
+// emit sets *emitted, which ends the retries.
 func (r *run) runWithCatchUp(ctx context.Context, emit Sink, emitted *bool) (
 	auditable bool, err error,
 ) {
@@ -260,12 +273,13 @@ func (r *run) runWithCatchUp(ctx context.Context, emit Sink, emitted *bool) (
 // maxMoves bounds how often a statement runs again because a split has moved its rows.
 const maxMoves = 8
 
-// once runs the statement. ran is false when it was refused before.
+// runOnce checks that the caller may run the statement, and runs it. auditable is
+// false for the early refusals that the audit log does not record.
 func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error) {
 	if r.id, err = r.x.identityFor(ctx, r.id, r.st); err != nil {
 		return false, err
 	}
-	r.memory.Close() // of an earlier attempt
+	r.memory.Close() // release the memory of an earlier attempt
 	r.memory.Open(r.x.Memory, payerOf(r.id))
 	if err := r.session.Check(r.id); err != nil {
 		return false, err
@@ -277,7 +291,7 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 		}
 	}
 	if r.req.Hosted != nil && (r.st.Kind == dialect.Commit || r.st.Kind == dialect.Rollback) {
-		return true, r.dispatchHosted(ctx, emit) // whoever began a transaction may end it
+		return true, r.dispatchHosted(ctx, emit) // a session may always end its own transaction
 	}
 	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
 		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
@@ -303,13 +317,13 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 			return false, err
 		}
 	}
-	if r.req.Label != "" && class != dialect.Write { // which includes changes of temporary tables
+	if r.req.Label != "" && class != dialect.Write { // changes of temporary tables count as writes
 		return true, r.dispatchLabelled(ctx, emit)
 	}
 	return true, r.dispatchWithEmbeddings(ctx, emit)
 }
 
-// named returns who runs a statement: EXECUTE may name a user and a group.
+// identityFor returns id with the user of EXECUTE AS and the group of EXECUTE IN GROUP, if any.
 func (x *Executor) identityFor(ctx context.Context, id session.Identity, st *dialect.Statement) (
 	session.Identity, error,
 ) {
@@ -372,7 +386,8 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 	return r.emitAnswer(emit, a)
 }
 
-// env is what package sql sees of the run, on a state that the caller keeps.
+// env returns the environment in which the query engine runs the statement on s.
+// The caller must not release s while the environment is in use.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
 		env      result.Env
@@ -449,7 +464,7 @@ func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 	if r.seesTemporary() {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}
-	if r.id.Role != ident.RoleUser { // who can act for nobody
+	if r.id.Role != ident.RoleUser { // that role can't act for others, so it is not audited
 		rights.Seen = r.noteTableUse
 	}
 	return rights
@@ -489,22 +504,23 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	return cmp.Or(r.session.ChargeLocks(), err)
 }
 
-// timed are rows that are read under the time of their statement, which ends
-// no later than the request that the caller of Next has.
+// statementRows wraps a query's rows to apply the statement's timeout, KILL QUERY
+// and memory limit. Next ignores its own context, because the statement's ends no
+// later than the request's.
 type statementRows struct {
 	result.Rows
 	ctx     context.Context
 	run     *run
-	charged int64 // bytes, for the largest row so far
+	charged int64 // the bytes charged for the largest row so far
 
-	warnings *[]string // of the query; nil to drop them
+	warnings *[]string // the query's growing list of warnings; nil to drop them
 	out      *Result   // gets the warnings as they arise
-	copied   int       // the number that it has got
+	copied   int       // the number of warnings already copied to out
 }
 
 // Next implements result.Rows.
 func (t *statementRows) Next(context.Context) ([]value.Value, error) {
-	if t.run.process.Killed() { // rows that are there already don't look at their time
+	if t.run.process.Killed() { // rows that are already in memory don't check the context
 		return nil, errKilled
 	}
 	row, err := t.Rows.Next(t.ctx)
@@ -532,17 +548,16 @@ func (r *run) allowsRemote() bool {
 // isForwardable reports whether the statement can still be sent to another node instead.
 func (r *run) isForwardable() bool { return r.forwardable && r.session.Tx == nil }
 
-// staleness is how old what the statement reads may be.
+// staleness returns how outdated the rows that the statement reads may be.
 func (r *run) staleness() time.Duration {
 	if c := r.st.Kind.Info().Class; c != dialect.Read && c != dialect.Session {
-		return 0 // what is written depends on it
+		return 0 // a write must be computed from current rows
 	}
 	return r.session.Staleness
 }
 
-// onState has plan read a state that has all that was answered before, and returns it; the
-// caller releases it. plan may be called several times: what it has done before counts for
-// nothing.
+// onState calls plan with a state that includes all acknowledged writes, and returns the state,
+// which the caller releases. plan may be called several times; see reading.Reader.Read.
 func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	*reading.State, error,
 ) {
@@ -575,9 +590,17 @@ func (r *run) planOnState(ctx context.Context) (s *reading.State, res *result.Re
 	return s, res, err
 }
 
-// plan has the query engine run the statement on s. The caller keeps s.
+// plan runs the query engine on s, which the caller still owns. For a write, the
+// result has the planned changes, and nothing is stored yet.
+//
+// If a table was dropped or replaced during planning, the engine fails with
+// TRANSACTION_CONFLICT. On a standalone server, plan then retries once, without
+// waiting, with the current catalogue. That is safe because planning proposes
+// nothing, and the first result is discarded. In a cluster it returns that error,
+// or reading.ErrAgain for a shard without a barrier, and Reader.Read retries.
+// core/route/write.go describes the retries around this one.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
-	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // an earlier plan is gone
+	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // frees an earlier plan's memory
 		return nil, err
 	}
 	if err := s.Parse(); err != nil {
@@ -588,7 +611,7 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	}
 	r.validated = readset.Set{}
 	res, err := r.x.SQL.Run(ctx, r.st, r.env(s))
-	if fault.Is(err, fault.TransactionConflict) { // a table went meanwhile
+	if fault.Is(err, fault.TransactionConflict) { // a table was dropped or replaced during planning
 		switch renewed, failed := s.Renew(); {
 		case failed != nil:
 			return nil, failed

@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// call returns the run as functions of other packages see it.
+// call returns the run as the statement.Call that the handlers in core/statement receive.
 func (r *run) call() *statement.Call {
 	return &statement.Call{
 		ID: r.id, Statement: r.st, Namespace: r.req.Namespace, Runner: (*runner)(r),
@@ -21,10 +21,10 @@ func (r *run) call() *statement.Call {
 	}
 }
 
-// answer tells what the function of another package has answered.
+// emitAnswer applies a handler's answer to the session, and emits it as the statement's result.
 func (r *run) emitAnswer(emit Sink, a *statement.Answer) error {
 	if a.Namespace != "" {
-		r.req.Namespace = a.Namespace // for the statements behind it
+		r.req.Namespace = a.Namespace // for the request's later statements
 	}
 	if a.Staleness != nil {
 		r.session.Staleness = *a.Staleness
@@ -39,7 +39,7 @@ func (r *run) emitAnswer(emit Sink, a *statement.Answer) error {
 	return emit(res)
 }
 
-// runner is what a run does for the functions of other packages.
+// runner implements statement.Runner: the services that a run offers to a statement's handler.
 type runner run
 
 var _ statement.Runner = (*runner)(nil)

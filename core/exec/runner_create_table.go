@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// CREATE TABLE ... AS SELECT finds the methods in this file by a type assertion, because
-// statement.Runner is released.
+// The handler of CREATE TABLE ... AS SELECT finds the methods in this file by a type assertion,
+// because the released interface statement.Runner can't grow.
 
 // columnDeriver is implemented by a query engine that supports CREATE TABLE ... AS SELECT.
 type columnDeriver interface {
@@ -63,7 +63,7 @@ func (c *runner) FillTable(ctx context.Context, t *ddl.Table, kind dialect.Kind,
 	return res.Affected, nil
 }
 
-// nestedHere is nested for a part of a schema change, which can't move to another node.
+// nestedHere returns a nested run for a query within a schema change. It can't be forwarded.
 func (r *run) nestedHere(kind dialect.Kind, text string) *run {
 	n, req := r.nested(), *r.req
 	req.Bind, req.Attached, req.Beside, req.Step = false, nil, nil, nil

@@ -14,8 +14,8 @@ import (
 )
 
 // RUN FLOW is planned by another package, but must behave like an INSERT: it takes parameters,
-// happens once per request id and belongs to its transaction. It gets these from the methods in
-// this file, which it finds by a type assertion because statement.Runner is released.
+// happens once per request id and belongs to its transaction. Its handler finds the methods for
+// that by a type assertion, because the released interface statement.Runner can't grow.
 
 // Depth returns how many flows led to the statement, or 0 if a client sent it.
 func (c *runner) Depth() int { return c.req.Depth }
@@ -29,7 +29,7 @@ func (c *runner) Select(ctx context.Context, query string, sink Sink) error {
 	err := r.read(ctx, sink)
 	if e := fault.From(err); err != nil && e.Position > 0 {
 		moved := *e
-		moved.Position = 0 // it points into a text that the client did not send
+		moved.Position = 0 // the position is in a text that the client did not send
 		return &moved
 	}
 	return err
@@ -101,14 +101,14 @@ func (r *run) tryPlanned(ctx context.Context, plan func(*command.Request) (*resu
 	}
 	planned, err := plan(identified)
 	if err == nil {
-		r.memory.Set(0) // of an earlier attempt
+		r.memory.Set(0) // release the memory of an earlier attempt
 		err = r.chargeWrites(planned)
 	}
 	if err != nil {
 		return 0, commit.Answer{}, err
 	}
 	if planned.Writes == nil {
-		request = nil // there is no command to record it with
+		request = nil // without writes, there is no command that could record the request
 	}
 	planned.Resolves = true // a duplicate key is a lost race, not the client's error
 	fair.Pause(ctx)

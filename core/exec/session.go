@@ -17,25 +17,24 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 	return x.sessions.Run(ctx, id, req.internal(), sink.internal)
 }
 
-// Session is what a connection keeps between its requests, such as an open transaction. Its
+// Session holds a connection's state between its requests, such as an open transaction. Its
 // requests run one after another. The zero Session is not useful; see Executor.NewSession.
 type Session dispatch.Session
 
 func (s *Session) internal() *dispatch.Session { return (*dispatch.Session)(s) }
 
-// NewSession returns a session, which its connection closes.
+// NewSession returns a session. The caller must close it.
 func (x *Executor) NewSession() *Session { return (*Session)(x.sessions.NewSession()) }
 
-// Close rolls back what is open. It waits for a request that runs.
+// Close waits for a running request, and rolls back the open transaction, if any.
 func (s *Session) Close() { s.internal().Close() }
 
-// Unbind deletes the rows that are bound to the session; who sends requests
-// that bind calls it before Close. Rows that could not be deleted, by the end of
-// ctx or else, are when the database is opened again.
+// Unbind deletes the rows that are bound to the session. Call it before Close if a
+// request has set Bind. Rows that it fails to delete are deleted when the database
+// is opened again.
 func (s *Session) Unbind(ctx context.Context) error { return s.internal().Unbind(ctx) }
 
-// InTransaction reports whether a transaction is open. It waits for a request
-// that runs.
+// InTransaction reports whether a transaction is open. It waits for a running request.
 func (s *Session) InTransaction() bool { return s.internal().InTransaction() }
 
 // MySQLOptions describes the connection that a MySQL session belongs to.
@@ -85,8 +84,8 @@ func (s *Session) Reset() { s.internal().Reset() }
 // its locks and its kalam_group. s may be nil. Call it between requests.
 func (s *Session) EndsTransaction(sql string) bool { return s.internal().EndsTransaction(sql) }
 
-// AsHost makes a new session one that runs all requests on this node, for another session, and
-// returns it. It is for package route.
+// AsHost makes a new session run all its requests on this node, on behalf of a session on another
+// node, and returns it. It is for package route.
 func (s *Session) AsHost() *Session { return (*Session)(s.internal().AsHost()) }
 
 // HostState returns the state of a session that another node has opened. It is for package route.
@@ -94,7 +93,7 @@ func (s *Session) HostState() sessionwire.State { return s.internal().HostState(
 
 // SessionRouter connects sessions to the other nodes of a cluster. It is for package engine.
 type SessionRouter interface {
-	// Run runs a request on a node that can.
+	// Run runs a request on a node that has the shards it needs.
 	Run(ctx context.Context, id session.Identity, req Request, sink Sink) error
 	// Replicas returns the nodes that have a shard, starting with its leader if that is known.
 	Replicas(shard ident.ShardID) []ident.NodeID

@@ -10,16 +10,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// kind is a row of the table of statements, with what only this package has to know.
+// kindInfo describes one kind of statement: its statement.Row, and this package's additions.
 type kindInfo struct {
 	statement.Row
-	handler func(r *run, ctx context.Context, emit Sink) error // runs it, where the Row has no function
+	// handler runs the statement if this package implements it, and is nil otherwise.
+	handler func(r *run, ctx context.Context, emit Sink) error
 
-	inserts bool   // adds rows, whose keys are checked when they are applied
-	verb    string // in the answer: "3 rows inserted"
+	inserts bool   // the statement adds rows, whose keys are checked when they are applied
+	verb    string // for the result's message, as in "3 rows inserted"
 }
 
-// own returns the statements about rows, which are run here. Who may is decided for each table.
+// rowStatements returns the statements that this package runs itself. Their rights are checked for
+// each table, not for the kind of statement.
 func rowStatements() map[dialect.Kind]*kindInfo {
 	return map[dialect.Kind]*kindInfo{
 		dialect.Select:  {handler: (*run).read},
@@ -40,11 +42,12 @@ func rowStatements() map[dialect.Kind]*kindInfo {
 		dialect.RollbackToSavepoint: {handler: (*run).savepoint},
 		dialect.ReleaseSavepoint:    {handler: (*run).savepoint},
 
-		dialect.ClearCache: {handler: (*run).clearCache, Row: statement.Row{Who: access.DBA, Local: true}},
+		dialect.ClearCache: {handler: (*run).clearCache,
+			Row: statement.Row{Who: access.DBA, Local: true}},
 	}
 }
 
-// kinds returns all statements there are: those of this package and of others.
+// allKinds merges rowStatements with the statements of other packages.
 func allKinds(others []statement.Table) map[dialect.Kind]*kindInfo {
 	all := rowStatements()
 	for _, t := range others {
@@ -55,7 +58,7 @@ func allKinds(others []statement.Table) map[dialect.Kind]*kindInfo {
 	return all
 }
 
-// Row returns what there is to know of a kind of statements, nil where none is run.
+// Row returns the description of a kind of statement, or nil if it is not supported.
 func (x *Executor) Row(k dialect.Kind) *statement.Row {
 	if s := x.kinds[k]; s != nil {
 		return &s.Row
@@ -63,7 +66,6 @@ func (x *Executor) Row(k dialect.Kind) *statement.Row {
 	return nil
 }
 
-// row returns what there is to know of a statement.
 func (x *Executor) infoOf(st *dialect.Statement) *kindInfo { return x.kindInfo(st.Kind) }
 
 func (x *Executor) kindInfo(k dialect.Kind) *kindInfo {
@@ -77,7 +79,7 @@ func (r *run) unknown(context.Context, Sink) error {
 	return fault.New(fault.Unsupported, "%s is not supported", r.st.Kind)
 }
 
-// clearCache forgets what is kept of statements. Nothing but time is lost.
+// clearCache runs CLEAR CACHE, which empties the caches of plans and predicates.
 func (r *run) clearCache(_ context.Context, emit Sink) error {
 	plans, predicates := r.x.sessions.Plans.Clear(), r.x.SQL.ClearPredicates()
 	if c, ok := r.x.SQL.(planCache); ok {

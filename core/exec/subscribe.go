@@ -34,28 +34,30 @@ type Subscription struct {
 	SQL     string
 	Options live.SubscribeOptions
 	Params  []value.Value
-	// JSONParams says that Params came as JSON, as in Request.
+	// JSONParams is set if Params came as JSON, as in Request.
 	JSONParams bool
-	// Whole has updates told by the whole row, also where text was only appended.
+	// Whole sends the complete row for every update, even if text was only appended.
 	Whole bool
 	// Namespace is used for table names without one.
 	Namespace ident.NamespaceID
 	ID        ident.LiveID
-	Remote    string // as of Request
+	Remote    string // the client's address for the audit log, or ""
 	Notify    func()
-	Budget    *live.Budget // of the socket; nil for none
-	Peer      string       // of the socket, for listings
-	// After and Known are what this one goes on after; see live.Spec.
+	Budget    *live.Budget // shared by the connection's live queries; nil for no limit
+	Peer      string       // the connection's peer, for system tables
+	// After and Known, if not nil, identify an ended subscription that this one
+	// continues; see live.Spec.
 	After *live.Subscription
 	Known *live.Known
-	Ask   func() // see live.Spec
-	// Of is the one group whose rows ns.groups.t means here, "" for those of no group: the live
-	// query over all of them is made of one for each group, by package route.
+	Ask   func() // checks that the subscriber is still connected; see live.Spec
+	// Of restricts ns.groups.t to one group. Package route serves a live query on all of a user's
+	// groups by merging one subscription for each group, and one with "" that has no rows.
 	Of ident.GroupID
 	// Untrusted limits the memory for that group, because a stranger may have added the user to it.
 	Untrusted bool
-	// GoesOn has package route open the live query again when its table has got another schema or
-	// was truncated, where else it ends. Who tells it who follows then; nil for who does now.
+	// GoesOn makes package route reopen the live query, instead of ending it, after its table was
+	// altered or truncated. Who returns the subscriber's current identity for a reopening; if it is
+	// nil, the original identity is used.
 	GoesOn bool
 	Who    func() (session.Identity, error)
 }
@@ -81,8 +83,8 @@ func (x *Executor) Subscribe(ctx context.Context, id session.Identity, sub Subsc
 	return s, err
 }
 
-// subscribeOnCurrentSchema is subscribe, and tries again if a table may have been missing only so
-// far, or only on this node.
+// subscribeOnCurrentSchema is subscribe with two retries: after it has created a missing table of
+// files, and after it has refreshed a catalogue that may have been outdated.
 func (x *Executor) subscribeOnCurrentSchema(
 	ctx context.Context, id session.Identity, sub Subscription,
 ) (*live.Subscription, error) {
@@ -138,7 +140,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if replica.IsElsewhere(err) {
 		return nil, err
 	}
-	if mayBeInvalidView(err) { // a migration may be about to replace it
+	if mayBeInvalidView(err) { // a migration may be about to replace the view
 		for _, tables := range []*catalog.Snapshot{before, x.Reader.Catalog.Snapshot()} {
 			if lock := lockOnText(tables, query, sub.Namespace, true); lock != nil {
 				return nil, lock.Err()
@@ -152,13 +154,13 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		return nil, dispatch.Locate(err, &stmts[0], 1)
 	}
 	if sub.Whole || r.owners.groupTable != nil {
-		own := *spec.Query // which others share
+		own := *spec.Query // a copy, because subscribers share the compiled query
 		own.Whole, own.Warnings = own.Whole || sub.Whole, r.withGroupWarning(own.Warnings)
 		spec.Query = &own
 	}
 	spec.ID, spec.Owner, spec.SQL, spec.Options = sub.ID, id.Caller, query, opts
 	if spec.OfGroups = spec.User == ident.EveryGroup && sub.Of == ""; spec.OfGroups {
-		spec.User = ident.GroupID(r.id.User()).Owner() // which is no group: a user has that id
+		spec.User = ident.GroupID(r.id.User()).Owner() // a user's id, so a group without rows
 		spec.Options.From = nil
 	} else {
 		spec.Part = sub.Of != ""
@@ -201,11 +203,11 @@ func readsDeletedRows(q *predicate.Query) bool {
 	return q.Rerun != nil && q.Rerun.Incremental == nil && groupwatch.TableByID(q.Table.ID) == nil
 }
 
-// compileLive compiles the SELECT of a live query with the rights of who runs r, and tells
-// whose rows it follows.
+// compileLive compiles the SELECT of a live query with the run's rights. The result's User is the
+// owner of the rows that it subscribes to.
 func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	spec := live.Spec{Owner: r.id.Caller}
-	r.localOnly = true // only a shard's own nodes hear of its changes
+	r.localOnly = true // only a shard's replicas are notified of its changes
 	s, err := r.onState(ctx, func(s *reading.State) (err error) {
 		if err = s.Parse(); err == nil {
 			spec.Query, spec.User, err = r.x.SQL.CompileLive(ctx, text, r.liveEnv(s))
@@ -238,7 +240,7 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 }
 
 // checkLiveAnywhere returns the error of a live query that no node can serve, such as a join of
-// owners on different nodes. Otherwise each of those would send it to the other.
+// owners on different nodes. Otherwise those nodes would keep forwarding it to each other.
 func (r *run) checkLiveAnywhere(ctx context.Context, text string) error {
 	st := reading.Statement{
 		Owner: r.id.Owner(), Namespace: r.req.Namespace, AllowRemote: true, Forwardable: true,
@@ -256,10 +258,10 @@ func (r *run) checkLiveAnywhere(ctx context.Context, text string) error {
 	return err
 }
 
-// settleLive ends a subscription whose tables have changed since its query was
-// compiled, or whose shard has gone. Whoever changes a schema publishes it before
-// ending subscriptions: what was registered too late for that sees the new one here.
-// A shard is given up in the same order.
+// closeIfStale ends a new subscription if its tables have changed since it was
+// compiled, or its shard has left this node. Such a change is published before the
+// hub ends the affected subscriptions, so one that was registered too late for that
+// sees the change here.
 func (x *Executor) closeIfStale(s *live.Subscription, follows []*ddl.Table) {
 	if s.Shard() != groupwatch.VirtualShard && !x.Reader.Log.Holds(s.Shard()) {
 		s.Close(live.Moved)
@@ -271,7 +273,7 @@ func (x *Executor) closeIfStale(s *live.Subscription, follows []*ddl.Table) {
 	}
 }
 
-// changed says what became of a table since it was t; "" for nothing.
+// tableChange returns how a table has changed since its definition was t, or "" if it has not.
 func (x *Executor) tableChange(t *ddl.Table) live.EndReason {
 	if groupwatch.TableByID(t.ID) == t {
 		return ""
@@ -292,9 +294,8 @@ func (x *Executor) tableChange(t *ddl.Table) live.EndReason {
 	return ""
 }
 
-// Follow takes up what the system tables say now, after another node may have
-// changed them: the catalogue is read again, and live queries end whose tables are
-// not what they were.
+// Follow reloads the catalogue after another node may have changed the system
+// tables, and ends the live queries whose tables or views have changed.
 func (x *Executor) Follow() error {
 	if err := x.Reader.Follow(); err != nil {
 		return err
@@ -304,7 +305,7 @@ func (x *Executor) Follow() error {
 	return nil
 }
 
-// again runs a live query again, with the rights of who subscribed.
+// rerunner re-evaluates a live query with the subscriber's rights.
 type rerunner struct {
 	x   *Executor
 	id  session.Identity
@@ -338,7 +339,8 @@ func (a *rerunner) runPart(
 	return a.run(ctx, v, &part, visit)
 }
 
-// run runs the statement on v. With a part, the rows have hidden columns after the returned ones.
+// run runs the query on v and calls visit for each row. If part is not nil, it computes only that
+// part of the result, and each row has hidden columns after the returned ones.
 func (a *rerunner) run(
 	ctx context.Context, v *store.View, part *predicate.Part, visit func([]value.Value) error,
 ) (_ []result.Column, err error) {
@@ -346,7 +348,7 @@ func (a *rerunner) run(
 	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
 	r.overlay = a.overlay
 	if r.usage, _ = ctx.Value(usageKey{}).(*cost.Usage); r.usage != nil {
-		r.usage.SQL = a.st.Text // the first subscriber may have spelled it differently
+		r.usage.SQL = a.st.Text // the first subscriber's text may differ from this one's
 	}
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
@@ -382,12 +384,12 @@ func (a *rerunner) runOverlaid(
 	return past.run(ctx, v, &part, visit)
 }
 
-// changedView returns what became of a view since it was v, or "" if it is the same.
+// viewChange returns how a view has changed since its definition was v, or "" if it has not.
 func (x *Executor) viewChange(v *ddl.View) live.EndReason {
 	return live.ViewChange(v, x.Reader.Catalog.Snapshot().View(v.Namespace, v.Name))
 }
 
-// settleViews is settleLive for the views of a subscription.
+// closeIfViewsChanged is closeIfStale for the views that a subscription reads.
 func (x *Executor) closeIfViewsChanged(s *live.Subscription, views []*ddl.View) {
 	for _, v := range views {
 		if why := x.viewChange(v); why != "" {

@@ -19,7 +19,8 @@ import (
 // This file adapts live queries on system.groups and system.group_members to the hub; see package
 // groupwatch.
 
-// resolveGroupTable checks the rights to such a query, and sets the table and owner to follow.
+// resolveGroupTable checks the caller's rights to a live query on system.groups or
+// system.group_members, and sets the table and the owner whose changes it subscribes to.
 func (r *run) resolveGroupTable(spec *live.Spec, s *reading.State) (err error) {
 	if r.x.GroupWatch == nil {
 		return fault.New(fault.LiveUnsupportedQuery,
@@ -40,7 +41,7 @@ func (r *run) resolveGroupTable(spec *live.Spec, s *reading.State) (err error) {
 	return err
 }
 
-// openMembers returns the owner of a group's members, once the caller may read them in s.
+// openMembers checks that the caller may read a group's members in s, and returns its owner id.
 func (r *run) openMembers(s *reading.State, id string) (ident.UserID, error) {
 	g, err := ident.ParseGroupID(id)
 	if err != nil {
@@ -76,7 +77,7 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 			return list.Rows(ctx)
 		}
 	}
-	// All members of a group share one result, so each run is charged to the one who causes it.
+	// A group's members share one result, so each evaluation is charged to the member who causes it.
 	spec.RunOwnQuery = true
 	rerun := r.newRerunner(spec.SQL)
 	rerun.systemRows = rows
@@ -87,7 +88,7 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 // viewRows returns the rows of a live query's only system table.
 type viewRows func(context.Context, *store.View) ([][]value.Value, error)
 
-// suppliedRows is a viewRows for one view.
+// suppliedRows implements result.SystemRows by calling rows with a fixed view.
 type suppliedRows struct {
 	rows viewRows
 	view *store.View

@@ -9,9 +9,9 @@ import (
 
 // liveEnv returns the environment for compiling a live query.
 //
-// Opening ns.groups.t asks for the user's shard, which has the list of groups. The part of an inbox
-// that follows one group must not: it was given its group, the membership is on the group's shard,
-// and there may be no node that has both shards.
+// Opening ns.groups.t normally requires the user's shard, which lists their groups.
+// A subscription for one group (Subscription.Of) must not require it: the
+// membership is on the group's shard, and there may be no node that has both.
 func (r *run) liveEnv(s *reading.State) *result.Env {
 	env := r.env(s)
 	env.Usage = nil // a compiled query outlives the statement
@@ -26,7 +26,8 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	return env
 }
 
-// inboxPart opens the group's shard in place of the user's.
+// inboxPart is the state for one group's part of a live query on ns.groups.t. It
+// opens the group's shard whenever the query engine asks for the user's.
 type inboxPart struct {
 	*reading.State
 	ofUser, ofGroup ident.ShardID

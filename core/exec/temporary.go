@@ -49,7 +49,7 @@ func (r *run) changeTemporary(ctx context.Context, emit Sink) error {
 	return r.emitAnswer(emit, a)
 }
 
-// temporaryRows is result.Env.TemporaryRows.
+// temporaryRows implements result.Env.TemporaryRows.
 func (r *run) temporaryRows(t *ddl.Table) *writeset.Set {
 	r.opensTemporary = true
 	return r.session.Temporary().Rows(t)
@@ -67,7 +67,8 @@ func (r *run) writesTemporary(planned *result.Result) bool {
 	return false
 }
 
-// writeTemporary applies such a plan, after it has locked what it reads of permanent tables.
+// writeTemporary applies planned writes to temporary tables, after it has locked the rows that the
+// statement has read from permanent ones.
 func (r *run) writeTemporary(ctx context.Context, s *reading.State, planned *result.Result) (
 	*Result, error,
 ) {
@@ -77,7 +78,7 @@ func (r *run) writeTemporary(ctx context.Context, s *reading.State, planned *res
 	if err := r.locks.KeepRanges(ctx, s); err != nil {
 		return nil, err
 	}
-	if err := r.memory.Resize(returnedSize(planned)); err != nil { // the tables take over the rest
+	if err := r.memory.Resize(returnedSize(planned)); err != nil { // the tables pay for the rows
 		return nil, err
 	}
 	if err := r.session.Temporary().Write(planned.Writes, r.session.Tx != nil); err != nil {

@@ -19,8 +19,8 @@ func (r *run) timeout() time.Duration {
 	return r.x.limits.StatementTimeout
 }
 
-// nameTimeout names the setting in the error of a statement that exceeded the default timeout.
-// ctx is that of the request.
+// nameTimeout adds the setting's name to the error of a statement that exceeded
+// limits.statement_timeout. ctx is the request's context, whose own deadline does not count.
 func (r *run) nameTimeout(ctx context.Context, err error) error {
 	limit := r.x.limits.StatementTimeout
 	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || r.timeout() != limit {

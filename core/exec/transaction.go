@@ -43,8 +43,8 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	return emit(&Result{Message: "transaction begun"})
 }
 
-// recallCommit looks whether the transaction that begins here was committed by an earlier copy
-// of the request, and has it answer the same then.
+// recallCommit checks whether an earlier copy of the request has committed the transaction that
+// begins here. If so, its statements return the recorded results and write nothing.
 func (r *run) recallCommit() error {
 	request := r.nextCommitRequest()
 	if request == nil {
@@ -67,7 +67,7 @@ func (r *run) savepoint(_ context.Context, emit Sink) error {
 	return emit(&Result{Message: message})
 }
 
-// writeInside runs a write within the transaction: its rows join the set.
+// writeInTransaction plans a write and adds it to the open transaction's pending writes.
 func (r *run) writeInTransaction(ctx context.Context, emit Sink) error {
 	tx := r.session.Tx
 	if a, repeats, err := tx.Again(); repeats {
@@ -138,7 +138,7 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 		return err
 	}
 	seqs, err := r.x.Commits.Commit(ctx, tx.Reads.View, tx.Transaction, r.commitRequest(r.number))
-	wait.End() // before a slow client gets its answer
+	wait.End() // now, so that a slow client does not hold the locks
 	if tx.Claims.End(mayBeCommitted(err)); err != nil {
 		return err
 	}
@@ -151,8 +151,8 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 	return emit(&Result{Message: committedMessage, Seq: seqs})
 }
 
-// commitAgain answers a COMMIT outside of a transaction: one that is repeated
-// because its first answer was lost is answered like that.
+// repeatCommit handles a COMMIT outside a transaction. If it repeats one whose
+// answer was lost, it emits the recorded result. Otherwise it fails.
 func (r *run) repeatCommit(ctx context.Context, emit Sink) error {
 	if request := r.commitRequest(r.number); request != nil {
 		state, err := r.x.Reader.Freeze(ctx, r.id)

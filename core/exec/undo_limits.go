@@ -84,10 +84,10 @@ func (s *labelSizes) forget(key string) {
 
 const restoreInParts = "restore the rows in parts from SELECT ... AS OF TIMESTAMP"
 
-// isTooLargeToUndo reports whether an undo may fail for its size. The limits of a transaction apply
-// to its dry run, and stand in for those of the log and the store.
+// isTooLargeToUndo reports whether an undo may fail for its size. It uses the limits of a
+// transaction, which apply to a dry run and approximate those of the log and the store.
 func (r *run) isTooLargeToUndo(report *labels.UndoReport) bool {
-	const reserveShare = 8 // the part of the memory budget that large statements can't use
+	const reserveShare = 8 // large statements can't use the last eighth of the memory budget
 	most, planning := r.x.transactions.Limits.Size, int64(report.Memory)
 	if report.Rows > most.Rows || report.Bytes > most.Bytes || planning > report.MemoryLimit {
 		return true

@@ -19,7 +19,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// webhookCaller waits, pays and is audited for the calls of webhooks. No account can have its id.
+// webhookCaller is the identity under which the calls of webhooks are scheduled, charged and
+// audited. No account can have its id.
 var webhookCaller = session.Identity{Caller: "system", Role: ident.RoleService}
 
 var errDuplicateEvent = fault.New(fault.AlreadyApplied, "the event has already been handled")
@@ -49,7 +50,7 @@ func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remot
 func (r *run) callForWebhook(ctx context.Context, emit Sink, call *webhook.Call) error {
 	defer func(id session.Identity) { r.id = id }(r.id)
 	r.id = session.Identity{Caller: principal.Visitor, Role: ident.RoleDBA}
-	r.forwardable = false // it uses the shards of other nodes instead
+	r.forwardable = false // the call reads the shards of other nodes instead
 	args := []argument{{Value: call.Body}}
 	res, err := r.callStandalone(ctx, procedure.Key(call.Namespace, call.Name), args)
 	if call.Duplicate = errors.Is(err, errDuplicateEvent); call.Duplicate {

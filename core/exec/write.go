@@ -18,8 +18,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// tries is how often a statement is planned again where no single row is the reason. Attempts
-// that a change of the schema has overtaken don't count, since they are no race that it can win.
+// maxReplans bounds the retries of a write that had no other writer to wait for. Retries after such
+// a wait, or after a schema change, are bounded only by the statement's timeout.
 const maxReplans = 8
 
 // These outcomes of tryWrite and tryCall ask for another attempt. Both guarantee that the attempt
@@ -66,7 +66,7 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	return emit(res)
 }
 
-// mayBind checks whether the statement is one whose rows can be bound.
+// checkBindable returns an error unless the statement's rows can be bound to its session.
 func (r *run) checkBindable() error {
 	switch {
 	case r.req.Session == nil:
@@ -82,8 +82,14 @@ func (r *run) checkBindable() error {
 	return nil
 }
 
-// writeInTurn tries until the statement is done, or its time over. Where others write
-// the same rows it does so in its turn.
+// writeInTurn runs a write outside a transaction. It calls tryWrite until that
+// returns something other than errReplan or errSchemaChanged. Between attempts it
+// queues behind the writers of the same rows (see commit.Turn), so that it can't
+// lose to them forever. maxReplans and the statement's timeout bound the retries.
+//
+// A retry is safe because it follows only an attempt that was not proposed, or that
+// the shard has rejected. An error that leaves the outcome unknown, such as a
+// timeout, is returned. core/route/write.go describes the whole path.
 func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result, error) {
 	turn := r.x.Commits.Turn()
 	defer turn.End()
@@ -107,7 +113,7 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if err != nil {
 			return nil, err
 		}
-		if waited && r.req.Beside != nil { // what goes beside would be as outdated again
+		if waited && r.req.Beside != nil { // the caller's extra writes are outdated, so it must retry
 			break
 		}
 		if !waited && !schemaChanged {
@@ -118,8 +124,9 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		"writes %d times in a row; run it again", maxReplans+1)
 }
 
-// tryWrite plans the statement on the present state and proposes it. Without a result it is to
-// be tried again: others were faster, or what its plan assumed was not so.
+// tryWrite makes one attempt: it plans the statement on the current state and proposes the writes.
+// If the request has already been committed, it returns the recorded result. It returns errReplan
+// or errSchemaChanged if another attempt is needed.
 func (r *run) tryWrite(
 	ctx context.Context, request *commit.Request, turn *commit.Turn, wait *transaction.CommitWait,
 ) (*Result, error) {
@@ -187,7 +194,7 @@ func (r *run) tryWrite(
 		r.session.Bound.ChargeTo(r.session.Retained(r.id))
 		st.Before = r.session.Bound.Bind
 	}
-	st.Stores = r.req.Depth == commit.AliasDepth // an alias also replaces the author of a file
+	st.Stores = r.req.Depth == commit.AliasDepth // erasing a user also rewrites the authors of files
 	if r.req.Beside != nil {
 		st.Stores, st.Beside = true, *r.req.Beside
 	}
@@ -236,7 +243,7 @@ func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
 	}
 	for w := range writes.All() {
 		changed = changed || r.x.tableChange(w.Table) != "" ||
-			w.Keys != nil && w.Table.Former != 0 // see command.Reference
+			w.Keys != nil && w.Table.Former != 0 // keys in a rewritten table; see command.Reference
 	}
 	if changed {
 		return errSchemaChanged
@@ -244,7 +251,7 @@ func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
 	return errReplan
 }
 
-// keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
+// keepInserted saves a completed write's counts, and its id for a later LAST_INSERT_ID().
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
 	if r.setsInsertID() {
@@ -252,14 +259,14 @@ func (r *run) keepInserted(planned *result.Result) {
 	}
 }
 
-// setsInsertID reports whether the statement is an INSERT that a later one may ask about.
+// setsInsertID reports whether the statement is an INSERT after which another statement could call
+// LAST_INSERT_ID().
 func (r *run) setsInsertID() bool {
 	return r.st.Kind == dialect.Insert &&
 		(r.req.Session != nil || r.req.Progress != nil || len(r.rest()) > 0)
 }
 
-// reply returns the result of a write that is done: what it changed, and the rows of its
-// RETURNING clause.
+// reply returns the result of a completed write: its row count and its RETURNING rows.
 func (r *run) reply(a commit.Answer) *Result {
 	noun := "rows"
 	if a.Affected == 1 {
@@ -282,7 +289,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	return res
 }
 
-// replyAgain returns the result of an earlier copy of the request.
+// replyFromEarlier returns the result of an earlier copy of the request.
 func (r *run) replyFromEarlier(first *commit.Earlier) (*Result, error) {
 	a, err := first.Answer()
 	if err != nil {
@@ -291,12 +298,12 @@ func (r *run) replyFromEarlier(first *commit.Earlier) (*Result, error) {
 	return r.reply(a), nil
 }
 
-// pausePoll is how often a write looks whether a rewrite has ended its pause.
+// pausePoll is how often a write checks whether a table's rewrite still pauses writes.
 const pausePoll = 2 * time.Millisecond
 
 // awaitSchema is called after a shard has refused a write as outdated. It returns when the
-// catalogue is current and no rewrite pauses writes. The paused table need not be one that the
-// statement writes: it may be the parent of a foreign key.
+// catalogue is current and no rewrite pauses writes, and reports whether one did. The paused table
+// need not be one that the statement writes: it may be the parent of a foreign key.
 func (r *run) awaitSchema(ctx context.Context) (wasPaused bool, err error) {
 	err = r.x.Reader.CatchUp(ctx)
 	for err == nil && r.x.Reader.Catalog.Snapshot().WritesPaused() {

@@ -7,8 +7,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// guessState controls whether a write that reads its rows is planned without a barrier. It gets one
-// such attempt, which counts only if it commits; see docs/adr/0117-waiting-only-where-needed.md.
+// guessState tracks whether a write may be planned without a barrier, on rows that may be outdated.
+// A write that reads rows gets one such attempt, whose result counts only if it commits; see
+// docs/adr/0117-waiting-only-where-needed.md.
 type guessState uint8
 
 const (
@@ -40,8 +41,8 @@ func (r *run) acceptGuess(s *reading.State, planned *result.Result) bool {
 	return true
 }
 
-// mayComeFromOldRows reports whether a commit was refused for a reason that current rows may lack.
-// A conflict is not one: it is returned only after the commit has waited for a lock.
+// mayComeFromOldRows reports whether a refusal may be due to outdated rows, so that a plan on
+// current rows could succeed. A conflict is not: it is returned only after a wait for a lock.
 func mayComeFromOldRows(err error) bool {
 	switch fault.CodeOf(err) {
 	case fault.FileNotFound, fault.InUse:

@@ -80,11 +80,12 @@ type waited struct {
 	barriersBefore uint64          // Reader.firstBarriers before the view was taken
 }
 
-// maxPlannings bounds how often a statement is planned because something was
-// missing: each names a table more, or has found a newer catalogue.
+// maxPlannings bounds the attempts of Read. Each further one waits for more shards,
+// or has a newer catalogue.
 const maxPlannings = 16
 
-// ErrAgain has Read plan a statement again.
+// ErrAgain ends a plan whose state is insufficient, so that Read tries again. Read
+// itself returns it after maxPlannings attempts.
 var ErrAgain = fault.New(fault.TransactionConflict,
 	"the statement's tables changed repeatedly while it was running; run it again")
 
@@ -165,8 +166,8 @@ func (s *State) Parse() error {
 	return nil
 }
 
-// Renew takes the catalogue as it is now, after a table that was planned with has gone.
-// Where there are other nodes Read does so, and it reports false.
+// Renew gives s the current catalogue, after a table was dropped during planning.
+// In a cluster it does nothing and reports false, because Read then plans again.
 func (s *State) Renew() (renewed bool, err error) {
 	if s.waited != nil {
 		return false, nil
@@ -178,9 +179,16 @@ func (s *State) Renew() (renewed bool, err error) {
 	return true, nil
 }
 
-// Read has plan read a state that has all that was answered before, by whatever node, and
-// returns it. In a cluster plan may be called several times: what it has done before counts
-// for nothing.
+// Read calls plan with a state that includes every write that any node has
+// acknowledged, and returns that state. The caller must release it.
+//
+// Read retries only plan, when the state turns out to be insufficient: a shard has
+// had no barrier, a transaction across shards is undecided, the catalogue is
+// outdated, or a split or a rewrite has moved the rows; see planOutcome. It gives
+// up with ErrAgain after maxPlannings attempts, and ctx bounds each wait.
+//
+// That is safe because plan proposes nothing. It must discard the results of its
+// earlier calls. core/route/write.go describes the retries around this one.
 func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) error) (
 	*State, error,
 ) {
