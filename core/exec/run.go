@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -632,4 +633,29 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 		r.usage.RowsWritten, r.usage.RowsReturned = int64(res.Writes.Len()), returnedRows(res)
 	}
 	return res, err
+}
+
+// timeout returns the time that the statement may take.
+func (r *run) timeout() time.Duration {
+	if f := r.x.infoOf(r.st).Timeout; f != nil {
+		if t := f(r.st.Node); t > 0 {
+			return t
+		}
+	}
+	return r.x.limits.StatementTimeout
+}
+
+// nameTimeout adds the setting's name to the error of a statement that exceeded
+// limits.statement_timeout. ctx is the request's context, whose own deadline does not count.
+func (r *run) nameTimeout(ctx context.Context, err error) error {
+	limit := r.x.limits.StatementTimeout
+	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || r.timeout() != limit {
+		return err
+	}
+	e := *fault.From(err)
+	if e.Code != fault.StatementTimeout {
+		return err
+	}
+	e.Message += fmt.Sprintf(" (limits.statement_timeout is %s)", limit)
+	return &e
 }
