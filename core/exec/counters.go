@@ -13,7 +13,6 @@ import (
 // CALL. Other nested runs write only tables without a counter.
 type statementCounters run
 
-// Reserve implements result.Counters.
 func (r *statementCounters) Reserve(ctx context.Context, t *ddl.Table, owner ident.UserID, n uint64,
 ) (uint64, error) {
 	if t.Kind == ddl.TemporaryTable {
@@ -22,7 +21,6 @@ func (r *statementCounters) Reserve(ctx context.Context, t *ddl.Table, owner ide
 	return r.claims.Reserve(ctx, r.x.counters, r.transactionClaims(), t, owner, n)
 }
 
-// Observe implements result.Counters.
 func (r *statementCounters) Observe(t *ddl.Table, owner ident.UserID, value uint64) {
 	if t.Kind == ddl.TemporaryTable {
 		r.session.Temporary().Observe(t, value)

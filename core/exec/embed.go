@@ -24,7 +24,7 @@ import (
 // docs/adr/0093-named-models.md.
 
 const (
-	// maxEmbeddings bounds the different texts of one statement or CALL.
+	// maxEmbeddings bounds the number of distinct texts that one statement or CALL passes to EMBED.
 	maxEmbeddings = 64
 	// maxEmbedRounds bounds a statement's restarts. A CALL needs one for each step with EMBED.
 	maxEmbedRounds = 8
@@ -94,7 +94,7 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 				return err
 			}
 		}
-		fair.Pause(ctx) // waiting for a model is not running time
+		fair.Pause(ctx) // the wait for a model does not count as the user's CPU time
 		missing.caller.Payer = r.id
 		if err := missing.compute(ctx, r.x.Models); err != nil {
 			return err
@@ -137,7 +137,6 @@ func (r *embedder) values() *map[result.EmbeddingKey]value.Value {
 	return &r.embeddings.values[0]
 }
 
-// Require implements result.Embeddings.
 func (r *embedder) Require(env *result.Env, keys []result.EmbeddingKey) error {
 	if (*run)(r).owners.jobTable != nil {
 		return fault.New(fault.Unsupported, "EMBED is not supported in a write to the rows of all "+
@@ -165,7 +164,6 @@ func (r *embedder) Require(env *result.Env, keys []result.EmbeddingKey) error {
 	return errLacksEmbedding
 }
 
-// Embedding implements result.Embeddings.
 func (r *embedder) Embedding(key result.EmbeddingKey) value.Value {
 	if v, ok := (*r.values())[key]; ok {
 		return v

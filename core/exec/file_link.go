@@ -11,10 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// linkSigner signs the links of FILE_URL for the identity of a run.
+// linkSigner implements result.FileLinks: it signs the links of FILE_URL for a run's identity.
 type linkSigner run
 
-// SignLink implements result.FileLinks.
 func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error) {
 	if err := s.checkGrant(env, &l); err != nil {
 		return "", err
@@ -34,7 +33,7 @@ func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error
 		if err != nil {
 			return "", err
 		}
-		if own { // the definer's role would keep a group's file open after the caller has left
+		if own { // with the definer's role, the link would still work after leaving the group
 			link.Creator = c.caller.id
 			link.Creator.ExemptFromRules = true
 		}
@@ -53,7 +52,7 @@ func (s *linkSigner) checkGrant(env *result.Env, l *result.FileLink) error {
 		return err
 	}
 	if slices.Contains((*run)(s).owners.remoteGroups, l.Owner) {
-		// The role is on another node, so the download checks it.
+		// The caller's role in the group is on another node, so the download checks it.
 		return nil
 	}
 	rights := access.Rights{ID: s.id, Groups: groupsInView{s.x.groups, env.View}}

@@ -29,13 +29,11 @@ type groupsInView struct {
 
 var _ access.Groups = groupsInView{}
 
-// Exists implements access.Groups.
 func (g groupsInView) Exists(id ident.GroupID) (bool, error) {
 	found, err := g.Find(g.view, id)
 	return found != nil, err
 }
 
-// Role implements access.Groups.
 func (g groupsInView) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	return g.Reader.Role(g.view, id, u)
 }
@@ -53,7 +51,6 @@ type memberRole struct {
 	role  ident.MemberRole
 }
 
-// Role implements access.Groups.
 func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	if last := c.last.Load(); last != nil && last.group == g && last.user == u {
 		return last.role, nil
@@ -80,7 +77,6 @@ func (r *run) ownerResolver(s *reading.State) ownerResolver {
 	return ownerResolver{groupsInView: groupsInView{r.x.groups, s.View}, run: r, state: s}
 }
 
-// List implements result.Groups.
 func (j ownerResolver) List() (ids []ident.GroupID, err error) {
 	if role := j.run.id.Role; role == ident.RoleMonitor { // even if it is a member
 		return nil, fault.New(fault.PermissionDenied, "role %s may not read the rows of groups", role)
@@ -103,7 +99,6 @@ func (j ownerResolver) List() (ids []ident.GroupID, err error) {
 	return ids, err
 }
 
-// Has implements result.Groups.
 func (j ownerResolver) Has(g ident.GroupID) (bool, error) {
 	role, err := j.Role(g, j.run.id.User())
 	return role != "", err
@@ -210,7 +205,6 @@ type groupCheckingRights struct {
 	run *run
 }
 
-// CheckTable implements result.Rights.
 func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error {
 	if t.Owners == ddl.GroupOwners && !write {
 		r := g.run

@@ -73,7 +73,6 @@ func (j ownerResolver) statement(env *result.Env, t *ddl.Table) gather.Statement
 		State: j.state}
 }
 
-// OpenOwners implements result.Owners.
 func (j ownerResolver) OpenOwners(
 	_ context.Context, env *result.Env, t *ddl.Table, set result.OwnerSet,
 ) (result.OwnerSource, error) {
@@ -145,7 +144,6 @@ func (j ownerResolver) openRemoteGroups(st gather.Statement) (result.OwnerSource
 	return j.run.x.gather.Remote(st, result.JoinedGroups, j.run.owners.remoteGroups)
 }
 
-// OpenProfile implements result.Owners.
 func (j ownerResolver) OpenProfile(
 	ctx context.Context, env *result.Env, t *ddl.Table, user ident.UserID,
 ) (remote result.OwnerSource, ok bool, err error) {

@@ -100,7 +100,6 @@ func (r *readAhead) read(ctx context.Context) bool {
 	return r.err == nil
 }
 
-// Next implements result.Rows.
 func (r *readAhead) Next(ctx context.Context) (row []value.Value, err error) {
 	switch {
 	case len(r.ahead) > 0:

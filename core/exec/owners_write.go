@@ -27,7 +27,6 @@ import (
 // A write to ns.*.t is first planned over no rows, which checks its names, types and
 // rights, and then starts a job. The job sends the same text back for each step.
 
-// OpenTarget implements result.Owners.
 func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 	r := j.run
 	rights, step := cmp.Or(j.step, r).rights(j.state), r.req.Step

@@ -22,19 +22,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// A CALL is planned like one large statement. All steps read one state and add
-// their writes to a commit.Transaction, so nothing has happened until that is
-// committed. After a conflict all steps run again on a newer state, which also
-// repeats the checks of grants and membership.
+// A CALL is planned like one large statement. All steps read one state and add their writes to a
+// commit.Transaction, so nothing has happened until that is committed. After a conflict all steps
+// run again on a newer state, which also repeats the checks of grants and membership.
 //
-// BEGIN and COMMIT around the steps would be simpler, but in a cluster a
-// transaction waits for every shard that its role may read, can't be forwarded to
-// the node that has a missing shard, and does not queue for contested rows.
+// BEGIN and COMMIT around the steps would be simpler, but in a cluster a transaction waits for
+// every shard that its role may read, can't be forwarded to the node that has a missing shard,
+// and does not queue for contested rows.
 //
-// In an open transaction the steps join it, after a savepoint. Its state is old, so
-// the definition and grants are read from the current state, and again at COMMIT.
+// In an open transaction the steps join that one, after a savepoint. Its state is old, so the
+// definition and grants are read from the current one, and again at COMMIT.
 //
-// The commit also validates the reads of a procedure with its definer's rights.
+// The commit also validates what the steps of a definer's procedure have read.
 
 func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	if call, ok := r.st.Node.(*webhook.Call); ok {
@@ -171,7 +170,7 @@ func (r *run) tryCall(
 			return nil, err
 		}
 	}
-	fair.Pause(ctx) // waiting for the log is not running time
+	fair.Pause(ctx) // the wait for the log does not count as the user's CPU time
 	if err := c.addJointWrites(ctx); err != nil {
 		return nil, err
 	}

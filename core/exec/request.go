@@ -81,7 +81,7 @@ type Request struct {
 
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
 	MySQL *result.MySQLSession
-	// Hosted is set by the engine if Session hosts the transaction and locks of that MySQL session.
+	// Hosted is set by the engine if Session holds a MySQL session's transaction and locks.
 	Hosted *sessionwire.Options
 	// Progress is set by the engine if the request may run in parts on several nodes.
 	Progress *sessionwire.Progress

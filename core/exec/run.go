@@ -88,7 +88,7 @@ type run struct {
 	overlay *writeset.Set
 
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
-	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
+	system *suppliedRows // if not nil, replaces the rows of the query's system table
 
 	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
 
@@ -312,7 +312,7 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 	if class == dialect.Write && r.users == nil {
 		id := r.id
 		if id.Role == ident.RoleSystem && r.st.Kind == dialect.Insert {
-			id.As = id.User() // the server cleans up after dropped users, but imports nothing for them
+			id.As = id.User() // check this user too, so that no import writes for a dropped one
 		}
 		if r.users, err = dispatch.NoteUsers(r.x.Accounts, id); err != nil {
 			return false, err
@@ -519,7 +519,6 @@ type statementRows struct {
 	copied   int       // the number of warnings already copied to out
 }
 
-// Next implements result.Rows.
 func (t *statementRows) Next(context.Context) ([]value.Value, error) {
 	if t.run.process.Killed() { // rows that are already in memory don't check the context
 		return nil, errKilled

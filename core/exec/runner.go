@@ -44,25 +44,21 @@ type runner run
 
 var _ statement.Runner = (*runner)(nil)
 
-// Rights implements statement.Runner.
 func (c *runner) Rights() *access.Rights {
 	return (*run)(c).rights(c.x.Reader.On(nil))
 }
 
-// System implements statement.Runner.
 func (c *runner) System() (rows result.SystemRows, done func()) {
 	s := c.x.Reader.Present()
 	return c.x.System((*run)(c).rights(s), s), s.Release
 }
 
-// ActedFor implements statement.Runner.
 func (c *runner) ActedFor(ctx context.Context, user ident.UserID) {
 	e := (*run)(c).auditEntry(nil)
 	e.ActingFor = user
 	c.x.Audit.Act(ctx, e)
 }
 
-// Answered implements statement.Runner.
 func (c *runner) Answered() (message string, found bool, err error) {
 	r := (*run)(c)
 	request, err := r.request()
@@ -72,7 +68,6 @@ func (c *runner) Answered() (message string, found bool, err error) {
 	return r.x.Commits.RecallChange(request)
 }
 
-// Request implements statement.Runner.
 func (c *runner) Request() (*command.Request, error) {
 	request, err := (*run)(c).request()
 	if request == nil {
@@ -81,17 +76,14 @@ func (c *runner) Request() (*command.Request, error) {
 	return request.Command(), nil
 }
 
-// Attached implements statement.Runner.
 func (c *runner) Attached(name string) string { return c.req.Attached[name] }
 
-// Follow implements statement.Runner.
 func (c *runner) Follow(ctx context.Context, query string) (live.Spec, error) {
 	spec, err := (*run)(c).compileLive(ctx, query)
 	spec.Reader = c.readsProfile
 	return spec, err
 }
 
-// Explain implements statement.Runner.
 func (c *runner) Explain(ctx context.Context, query string, analyze bool) ([]result.Step, error) {
 	r := (*run)(c).nested()
 	defer r.memory.Close()

@@ -314,7 +314,7 @@ type rerunner struct {
 
 	systemRows viewRows // nil unless the query reads a system table
 
-	overlay *writeset.Set // see runOverlaid
+	overlay *writeset.Set // past rows that replace the stored ones for a resume; else nil
 }
 
 func (r *run) newRerunner(text string) *rerunner {

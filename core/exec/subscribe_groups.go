@@ -96,7 +96,6 @@ type suppliedRows struct {
 
 var _ result.SystemRows = (*suppliedRows)(nil)
 
-// SystemRows implements result.SystemRows.
 func (s *suppliedRows) SystemRows(ctx context.Context, _ system.Table) ([][]value.Value, error) {
 	return s.rows(ctx, s.view)
 }
@@ -120,14 +119,14 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	return env
 }
 
-// inboxPart is the state for one group's part of a live query on ns.groups.t. It
-// opens the group's shard whenever the query engine asks for the user's.
+// inboxPart implements result.Replica for one group's part of a live query on
+// ns.groups.t. It opens the group's shard whenever the query engine asks for the
+// user's.
 type inboxPart struct {
 	*reading.State
 	ofUser, ofGroup ident.ShardID
 }
 
-// OpenOwner implements result.Replica.
 func (p inboxPart) OpenOwner(t *ddl.Table, s ident.ShardID, owner ident.UserID, write bool) error {
 	if s == p.ofUser {
 		s = p.ofGroup

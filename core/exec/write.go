@@ -208,7 +208,7 @@ func (r *run) tryWrite(
 			return nil, err
 		}
 	}
-	fair.Pause(ctx) // waiting for the log is not running time
+	fair.Pause(ctx) // the wait for the log does not count as the user's CPU time
 	var outcome commit.Outcome
 	var answer commit.Answer
 	var undone *Result
