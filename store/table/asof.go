@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -72,11 +73,7 @@ func (t Table) version(v *store.View, r store.Range) (
 	rec row.Record, found bool, err error,
 ) {
 	it := v.Scan(t.Part, r)
-	defer func() {
-		if closed := it.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, it.Close()) }()
 	if !it.Next() {
 		return rec, false, it.Err()
 	}

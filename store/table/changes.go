@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -153,18 +154,11 @@ func (c *Changes) version(pk []byte, seq clock.Seq) (*row.Record, error) {
 }
 
 // Err returns what ended the walk early, if anything did.
-func (c *Changes) Err() error {
-	if c.err != nil {
-		return c.err
-	}
-	return c.it.Err()
-}
+func (c *Changes) Err() error { return cmp.Or(c.err, c.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (c *Changes) Close() error {
-	if err := c.it.Close(); c.err == nil {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, c.it.Close())
 	return c.err
 }
 

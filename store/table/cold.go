@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -247,8 +248,6 @@ func (k *Keyed) Err() error { return k.err }
 // Close ends the walk and returns Err's error. It may be called twice.
 func (k *Keyed) Close() error {
 	k.pks, k.ahead = nil, nil
-	if err := k.records.Close(); k.err == nil {
-		k.err = err
-	}
+	k.err = cmp.Or(k.err, k.records.Close())
 	return k.err
 }

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 
@@ -185,18 +186,11 @@ func (e *Entries) Columns() []byte { return e.columns }
 func (e *Entries) PK() []byte { return e.pk }
 
 // Err returns what ended the walk early, if anything did.
-func (e *Entries) Err() error {
-	if e.err != nil {
-		return e.err
-	}
-	return e.it.Err()
-}
+func (e *Entries) Err() error { return cmp.Or(e.err, e.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (e *Entries) Close() error {
-	if err := e.it.Close(); e.err == nil {
-		e.err = err
-	}
+	e.err = cmp.Or(e.err, e.it.Close())
 	return e.err
 }
 
@@ -234,9 +228,7 @@ func (r *Indexed) Seek(s Span) {
 
 // Close frees the iterators and returns Err's error. It may be called twice.
 func (r *Indexed) Close() error {
-	if err := r.records.Close(); r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, r.records.Close())
 	return r.Entries.Close()
 }
 

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -248,12 +249,7 @@ func (r *Rows) PK() []byte {
 func (r *Rows) Read() int { return r.read }
 
 // Err returns what ended the walk early, if anything did.
-func (r *Rows) Err() error {
-	if r.err != nil {
-		return r.err
-	}
-	return r.it.Err()
-}
+func (r *Rows) Err() error { return cmp.Or(r.err, r.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (r *Rows) Close() error {
@@ -263,8 +259,6 @@ func (r *Rows) Close() error {
 	r.scan.close()
 	r.run = nil
 	r.blocks.release(&r.table)
-	if err := r.it.Close(); r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, r.it.Close())
 	return r.err
 }

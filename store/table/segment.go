@@ -1,6 +1,8 @@
 package table
 
 import (
+	"cmp"
+
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -40,11 +42,7 @@ func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done 
 	b.Grow(len(s.Rows))
 	key := row.UserPrefix(s.User, 0)
 	prefix, records := len(key), make([]byte, 0, len(s.Rows)*coldBytes)
-	defer func() {
-		if closed := rows.close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, rows.close()) }()
 	for i := range s.Rows {
 		m := &s.Rows[i]
 		key = append(key[:prefix], m.PK...)
