@@ -35,7 +35,7 @@ type BatchScan interface {
 
 // run is a sequence of records that a walk reads from a segment, without visiting their
 // keys. Until the run ends, the cursor stays on the record before it.
-type run struct {
+type segmentRun struct {
 	scan       BatchScan
 	done, left int    // rows
 	last       []byte // primary key
@@ -61,7 +61,7 @@ func (r *Rows) batches() bool {
 // findRun starts a run after the record that the scan has just taken, if there is one.
 func (r *Rows) findRun() {
 	if rows, last := r.scan.batches.Run(r.it.Key(), r.read); rows > 0 {
-		r.run = &run{scan: r.scan.batches, left: rows, last: last}
+		r.run = &segmentRun{scan: r.scan.batches, left: rows, last: last}
 	}
 }
 
@@ -90,7 +90,7 @@ func (r *Rows) nextBatch() bool {
 func (r *Rows) abandonRun() {
 	done := r.run.done
 	r.run = nil
-	r.scan.give()
+	r.scan.abandon()
 	for i := 0; i < done && (i%checkEvery != 0 || r.alive()) && r.it.Next(); i++ {
 	}
 }

@@ -44,7 +44,7 @@ const (
 )
 
 // pinned holds the blocks that a walk has used last, so that most rows need no lock.
-type pinned struct {
+type blockPins struct {
 	last   *Block
 	recent *[pinnedBlocks]*Block // direct-mapped; nil until a second block is used
 	bytes  int64                 // of recent
@@ -54,7 +54,7 @@ type pinned struct {
 
 // thaw gives a cold record its payload if that is in memory, and reports whether it is. A
 // row that does not match its record is left to Fetch, which reports the damage.
-func (p *pinned) thaw(t *Table, rec *row.Record) bool {
+func (p *blockPins) fill(t *Table, rec *row.Record) bool {
 	at := rec.Place()
 	if !p.last.has(at) && !p.find(t, at) {
 		return false
@@ -71,7 +71,7 @@ func (p *pinned) thaw(t *Table, rec *row.Record) bool {
 }
 
 // find makes the block of a row the last one, if it is in memory.
-func (p *pinned) find(t *Table, at row.Place) bool {
+func (p *blockPins) find(t *Table, at row.Place) bool {
 	if p.recent != nil {
 		if b := *p.slot(at); b.has(at) {
 			p.last = b
@@ -101,14 +101,14 @@ func (p *pinned) find(t *Table, at row.Place) bool {
 	return true
 }
 
-func (p *pinned) slot(at row.Place) **Block {
+func (p *blockPins) slot(at row.Place) **Block {
 	const spread = 23 // keeps the first blocks of consecutive segments apart
 	return &p.recent[(uint64(at.Ordinal>>p.shift)+spread*uint64(at.Segment))%pinnedBlocks]
 }
 
-func (p *pinned) release(t *Table) {
+func (p *blockPins) release(t *Table) {
 	if p.rows > 0 {
 		t.Cold.(BlockCache).CountCached(p.rows)
 	}
-	*p = pinned{}
+	*p = blockPins{}
 }

@@ -83,7 +83,7 @@ func (c *Changes) Entry() Entry { return c.entry }
 // stays: before is nil for an Insert, after is the tombstone for a Delete.
 func (c *Changes) Images() (before, after *row.Record, err error) {
 	if c.entry.Op == row.Append {
-		return c.appended()
+		return c.appendImages()
 	}
 	if c.entry.Op != row.Insert {
 		if before, err = c.version(bytes.Clone(c.entry.PK), c.entry.Prev); err != nil {
@@ -103,7 +103,7 @@ func (c *Changes) After() (*row.Record, error) {
 	}
 	if found && rec.Seq == c.entry.Seq {
 		if rec.Cold {
-			rec, err = c.table.thaw(c.ctx, c.view, c.user, rec)
+			rec, err = c.table.fetchPayload(c.ctx, c.view, c.user, rec)
 		}
 		return &rec, err
 	}
@@ -112,7 +112,7 @@ func (c *Changes) After() (*row.Record, error) {
 
 // appended returns the images of an Append: the last record of its run with as
 // much text as there was.
-func (c *Changes) appended() (before, after *row.Record, err error) {
+func (c *Changes) appendImages() (before, after *row.Record, err error) {
 	e := &c.entry
 	if c.run.Seq < e.Seq || !bytes.Equal(c.runPK, e.PK) {
 		c.runPK = bytes.Clone(e.PK)

@@ -53,7 +53,7 @@ func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
 }
 
 // thaw returns a cold record whole.
-func (t Table) thaw(
+func (t Table) fetchPayload(
 	ctx context.Context, v *store.View, u ident.UserID, rec row.Record,
 ) (row.Record, error) {
 	if t.Cold == nil {
@@ -68,15 +68,15 @@ func (t Table) thaw(
 // once, and those among them that are cold fetched together. How many they are
 // grows with the walk, so that who wants few rows has few fetched.
 const (
-	firstLook = 16
-	mostLook  = 4096
-	longLook  = 256     // from here on other columns than are needed are left out
-	lookBytes = 4 << 20 // of rows; what is fetched may be twice that once
+	firstWindow = 16
+	maxWindow   = 4096
+	longWindow  = 256     // from here on other columns than are needed are left out
+	windowBytes = 4 << 20 // of rows; what is fetched may be twice that once
 )
 
 // ahead are rows that were read before they are asked for.
-type ahead struct {
-	items  []item
+type readAhead struct {
+	items  []bufferedRow
 	at     int // of the next one
 	window int // of the next look
 	need   Need
@@ -85,45 +85,45 @@ type ahead struct {
 
 	// single says that some of items could not be fetched. Each is tried again
 	// when it is asked for: perhaps the one that fails is not.
-	single bool
+	fetchFailed bool
 }
 
 // item is a row that was read ahead, in memory that stays.
-type item struct {
+type bufferedRow struct {
 	key, value []byte // where the walk was, and what it had there
 	rec        row.Record
 }
 
-func newAhead(n Need) *ahead {
+func newReadAhead(n Need) *readAhead {
 	window := n.Rows
-	if window <= 0 || window > mostLook {
-		window = firstLook
+	if window <= 0 || window > maxWindow {
+		window = firstWindow
 	}
-	return &ahead{window: window, need: n}
+	return &readAhead{window: window, need: n}
 }
 
 // take returns the next row that was read ahead; ok is false when there is none.
-func (a *ahead) take(
+func (a *readAhead) take(
 	ctx context.Context, t Table, v *store.View, u ident.UserID,
-) (it *item, ok bool, err error) {
+) (it *bufferedRow, ok bool, err error) {
 	if a.at == len(a.items) {
 		return nil, false, a.err
 	}
 	it = &a.items[a.at]
 	a.at++
-	if a.single && it.rec.Cold {
-		it.rec, err = t.thaw(ctx, v, u, it.rec)
+	if a.fetchFailed && it.rec.Cold {
+		it.rec, err = t.fetchPayload(ctx, v, u, it.rec)
 	}
 	return it, err == nil, err
 }
 
 // look reads ahead from first, a cold row, with next.
-func (a *ahead) look(ctx context.Context, t Table, v *store.View, u ident.UserID,
-	first item, next func() (it item, ok bool, err error),
+func (a *readAhead) fill(ctx context.Context, t Table, v *store.View, u ident.UserID,
+	first bufferedRow, next func() (it bufferedRow, ok bool, err error),
 ) {
 	a.items, a.at = append(a.items[:0], first), 0
 	size := 0
-	for len(a.items) < a.window && size < lookBytes {
+	for len(a.items) < a.window && size < windowBytes {
 		it, ok, err := next()
 		if !ok {
 			a.ended, a.err = true, err
@@ -136,7 +136,7 @@ func (a *ahead) look(ctx context.Context, t Table, v *store.View, u ident.UserID
 }
 
 // fetch makes the items whole that are cold.
-func (a *ahead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserID) {
+func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserID) {
 	recs := make([]*row.Record, 0, len(a.items))
 	for i := range a.items {
 		if rec := &a.items[i].rec; rec.Cold {
@@ -144,19 +144,19 @@ func (a *ahead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserI
 		}
 	}
 	columns := a.need.Columns
-	if a.window < longLook { // whole rows are kept for who asks next
+	if a.window < longWindow { // whole rows are kept for who asks next
 		columns = nil
 	}
-	a.single = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil
+	a.fetchFailed = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil
 	size := 0
 	for _, rec := range recs {
 		size += len(rec.Payload)
 	}
 	switch {
-	case size > lookBytes:
+	case size > windowBytes:
 		a.window = max(a.window/2, 1)
-	case size < lookBytes/2:
-		a.window = min(a.window*2, mostLook)
+	case size < windowBytes/2:
+		a.window = min(a.window*2, maxWindow)
 	}
 }
 
@@ -172,7 +172,7 @@ type Keyed struct {
 	pks     [][]byte // to come
 	pk      []byte
 	rec     row.Record
-	ahead   *ahead
+	ahead   *readAhead
 	err     error
 }
 
@@ -192,23 +192,23 @@ func (k *Keyed) Next() bool {
 	}
 	if k.ahead != nil {
 		if it, ok, err := k.ahead.take(k.ctx, k.table, k.view, k.user); ok || err != nil {
-			return k.give(it, err)
+			return k.setCurrent(it, err)
 		}
 	}
 	it, ok, err := k.read(!k.need.Transient)
 	if !ok || err != nil || !it.rec.Cold {
-		return ok && k.give(&it, err) || k.fail(err)
+		return ok && k.setCurrent(&it, err) || k.fail(err)
 	}
 	if k.ahead == nil {
-		k.ahead = newAhead(k.need)
+		k.ahead = newReadAhead(k.need)
 	}
 	it.rec.Payload = bytes.Clone(it.rec.Payload)
-	k.ahead.look(k.ctx, k.table, k.view, k.user, it, k.step)
+	k.ahead.fill(k.ctx, k.table, k.view, k.user, it, k.step)
 	first, _, err := k.ahead.take(k.ctx, k.table, k.view, k.user)
-	return k.give(first, err)
+	return k.setCurrent(first, err)
 }
 
-func (k *Keyed) give(it *item, err error) bool {
+func (k *Keyed) setCurrent(it *bufferedRow, err error) bool {
 	if err != nil {
 		return k.fail(err)
 	}
@@ -221,12 +221,12 @@ func (k *Keyed) fail(err error) bool {
 	return false
 }
 
-func (k *Keyed) step() (item, bool, error) { return k.read(true) }
+func (k *Keyed) step() (bufferedRow, bool, error) { return k.read(true) }
 
 // read returns the next record. Unless keep is set, its payload is valid until the next call.
-func (k *Keyed) read(keep bool) (it item, ok bool, err error) {
+func (k *Keyed) read(keep bool) (it bufferedRow, ok bool, err error) {
 	if len(k.pks) == 0 {
-		return item{}, false, nil
+		return bufferedRow{}, false, nil
 	}
 	it.key, k.pks = k.pks[0], k.pks[1:]
 	err = k.records.indexed(it.key, &it.rec)

@@ -56,25 +56,25 @@ func ErasedKey(u ident.UserID) []byte { return noteKey(noteErased, u) }
 func (t Table) Erase(v *store.View, b *store.Batch, e Erasure, seq clock.Seq) (
 	out Erased, err error,
 ) {
-	s := &erasing{table: t, view: v, batch: b, Erasure: e, budget: max(e.Limit, 1),
+	s := &eraseStep{table: t, view: v, batch: b, Erasure: e, budget: max(e.Limit, 1),
 		lost: make(map[ident.SegmentID]uint32)}
 	if !e.Entries && e.Cursor == nil {
 		s.begin()
 	}
-	for _, space := range s.spaces() {
+	for _, space := range s.ranges() {
 		next, err := s.walk(space)
 		if err != nil {
 			return Erased{}, err
 		}
 		if next != nil {
 			s.out.Cursor = next
-			return s.out, s.lose(seq)
+			return s.out, s.releaseSegments(seq)
 		}
 	}
 	if s.out.Done = true; e.Entries {
 		b.Delete(t.Part, noteKey(noteErasing, e.User))
 	}
-	return s.out, s.lose(seq)
+	return s.out, s.releaseSegments(seq)
 }
 
 // Erasing reports whether an erasure of what a user has goes on.
@@ -93,8 +93,8 @@ func (t Table) ErasedUpTo(v *store.View, u ident.UserID) (clock.Seq, error) {
 // HasOf reports whether a partition has anything of a user but segments: rows,
 // history, a counter, or an erasure that goes on.
 func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
-	s := &erasing{table: t, view: v, Erasure: Erasure{User: u, UpTo: clock.MaxSeq - 1}}
-	for _, space := range s.spaces() {
+	s := &eraseStep{table: t, view: v, Erasure: Erasure{User: u, UpTo: clock.MaxSeq - 1}}
+	for _, space := range s.ranges() {
 		it := v.Scan(t.Part, store.Range{Lo: space.lo, Hi: space.hi})
 		found := it.Next()
 		if err := it.Close(); err != nil || found {
@@ -108,7 +108,7 @@ func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 }
 
 // erasing is one piece of an erasure.
-type erasing struct {
+type eraseStep struct {
 	Erasure
 	table  Table
 	view   *store.View
@@ -119,14 +119,14 @@ type erasing struct {
 }
 
 // erasable is a range of keys of a user, and what is done with each.
-type erasable struct {
+type eraseRange struct {
 	lo, hi []byte
 	visit  func(key, value []byte) error
 }
 
-func (s *erasing) spaces() (list []erasable) {
+func (s *eraseStep) ranges() (list []eraseRange) {
 	add := func(prefix []byte, visit func(key, value []byte) error) {
-		list = append(list, erasable{prefix, row.PrefixEnd(prefix), visit})
+		list = append(list, eraseRange{prefix, row.PrefixEnd(prefix), visit})
 	}
 	if s.Entries {
 		for _, x := range s.Indexes {
@@ -140,7 +140,7 @@ func (s *erasing) spaces() (list []erasable) {
 		}
 		return list
 	}
-	list = append(list, erasable{
+	list = append(list, eraseRange{
 		row.ChangeKey(s.User, 0), row.ChangeKey(s.User, s.UpTo+1),
 		func(key, _ []byte) error { s.remove(key); return nil },
 	})
@@ -155,13 +155,13 @@ func (s *erasing) spaces() (list []erasable) {
 	versions := row.VersionPrefix(s.User)
 	add(versions, func(key, _ []byte) error {
 		const seq = 8
-		return s.unlessRow(key[len(versions):max(len(key)-seq, len(versions))], key)
+		return s.removeIfOrphaned(key[len(versions):max(len(key)-seq, len(versions))], key)
 	})
 	return list
 }
 
 // begin notes that the user's rows go. Cursors from before are void from now on.
-func (s *erasing) begin() {
+func (s *eraseStep) begin() {
 	seq := binary.BigEndian.AppendUint64(nil, uint64(s.UpTo))
 	s.batch.Delete(s.table.Part, noteKey(noteCounter, s.User))
 	s.batch.Delete(s.table.Part, noteKey(noteRekeyed, s.User))
@@ -170,7 +170,7 @@ func (s *erasing) begin() {
 }
 
 // walk goes through a space, and returns where to go on when that was too much.
-func (s *erasing) walk(space erasable) (next []byte, err error) {
+func (s *eraseStep) walk(space eraseRange) (next []byte, err error) {
 	lo := space.lo
 	if bytes.Compare(s.Cursor, lo) > 0 {
 		lo = s.Cursor
@@ -192,13 +192,13 @@ func (s *erasing) walk(space erasable) (next []byte, err error) {
 	return nil, it.Err()
 }
 
-func (s *erasing) remove(key []byte) {
+func (s *eraseStep) remove(key []byte) {
 	s.batch.Delete(s.table.Part, key)
 	s.out.Removed++
 }
 
 // entry removes an index entry, unless its row is there. rest is key without the index's prefix.
-func (s *erasing) entry(x ident.IndexID, key, rest, value []byte) error {
+func (s *eraseStep) entry(x ident.IndexID, key, rest, value []byte) error {
 	if textblock.IsRecent(x) || textblock.IsPackedKey(rest) {
 		s.remove(key)
 		return nil
@@ -214,11 +214,11 @@ func (s *erasing) entry(x ident.IndexID, key, rest, value []byte) error {
 		s.remove(key)
 		return nil
 	}
-	return s.unlessRow(pk, key)
+	return s.removeIfOrphaned(pk, key)
 }
 
 // indexAgain makes a row that stays pending in the packed full-text indexes, which were emptied.
-func (s *erasing) indexAgain(key, _ []byte) error {
+func (s *eraseStep) indexAgain(key, _ []byte) error {
 	pk := key[len(row.UserPrefix(s.User, 0)):]
 	for _, x := range s.Indexes {
 		if textblock.IsRecent(x) {
@@ -229,7 +229,7 @@ func (s *erasing) indexAgain(key, _ []byte) error {
 }
 
 // unlessRow removes what belongs to a row, unless that is there.
-func (s *erasing) unlessRow(pk, key []byte) error {
+func (s *eraseStep) removeIfOrphaned(pk, key []byte) error {
 	_, found, err := s.table.Present(s.view, s.batch, s.User, pk)
 	if err == nil && !found {
 		s.remove(key)
@@ -238,7 +238,7 @@ func (s *erasing) unlessRow(pk, key []byte) error {
 }
 
 // row removes a row or a tombstone.
-func (s *erasing) row(key, value []byte) error {
+func (s *eraseStep) row(key, value []byte) error {
 	if staged, found, known := s.batch.Lookup(s.table.Part, key); known {
 		if !found {
 			return nil
@@ -264,7 +264,7 @@ func (s *erasing) row(key, value []byte) error {
 }
 
 // lose stages that the rows point to their segments no more.
-func (s *erasing) lose(seq clock.Seq) error {
+func (s *eraseStep) releaseSegments(seq clock.Seq) error {
 	for id, n := range s.lost { // the order of what is staged shows nowhere
 		if err := s.table.add(s.view, s.batch, counterCold, -int(n)); err != nil {
 			return err

@@ -17,7 +17,7 @@ type Finder struct {
 	view   *store.View
 	user   ident.UserID
 	cursor store.Cursor
-	blocks pinned
+	blocks blockPins
 
 	fetches  int32
 	notedDay int32 // of the last row whose use was recorded
@@ -49,7 +49,7 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found bool, err error) {
 	if found, err = f.Peek(pk, rec); found && rec.Cold && !f.cached(rec) {
 		f.fetches++
-		*rec, err = f.table.thaw(ctx, f.view, f.user, *rec)
+		*rec, err = f.table.fetchPayload(ctx, f.view, f.user, *rec)
 	}
 	return found && err == nil, err
 }
@@ -58,7 +58,7 @@ func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found boo
 func (f *Finder) Fetches() int { return int(f.fetches) }
 
 // cached gives a cold record its payload if that is in memory, and reports whether it is.
-func (f *Finder) cached(rec *row.Record) bool { return f.blocks.thaw(&f.table, rec) }
+func (f *Finder) cached(rec *row.Record) bool { return f.blocks.fill(&f.table, rec) }
 
 // indexed is Peek for a key that an index entry refers to, whose row must exist.
 func (f *Finder) indexed(pk []byte, rec *row.Record) error {

@@ -101,7 +101,7 @@ func (t Table) Carry(v *store.View, b *store.Batch, u ident.UserID, seq clock.Se
 		return err
 	}
 	c.Entries = entries
-	b.Put(t.Part, key, row.AppendChange(sized(c.PK), c))
+	b.Put(t.Part, key, row.AppendChange(bufferFor(c.PK), c))
 	return nil
 }
 
@@ -204,7 +204,7 @@ type Indexed struct {
 	user  ident.UserID
 	rec   row.Record
 	read  int
-	ahead *ahead // nil until a row was cold
+	ahead *readAhead // nil until a row was cold
 
 	headers bool
 	need    Need
@@ -272,24 +272,24 @@ func (r *Indexed) takeAhead() bool {
 // lookAhead reads ahead from the row that it stands on.
 func (r *Indexed) lookAhead() bool {
 	if r.ahead == nil {
-		r.ahead = newAhead(r.need)
+		r.ahead = newReadAhead(r.need)
 	}
 	r.read-- // it is counted when it is taken
-	r.ahead.look(r.ctx, r.table, r.view, r.user, r.standsOn(), func() (item, bool, error) {
+	r.ahead.fill(r.ctx, r.table, r.view, r.user, r.copyCurrent(), func() (bufferedRow, bool, error) {
 		if !r.Entries.Next() {
-			return item{}, false, r.Entries.Err()
+			return bufferedRow{}, false, r.Entries.Err()
 		}
 		if err := r.records.indexed(r.pk, &r.rec); err != nil {
-			return item{}, false, err
+			return bufferedRow{}, false, err
 		}
-		return r.standsOn(), true, nil
+		return r.copyCurrent(), true, nil
 	})
 	return r.takeAhead()
 }
 
 // standsOn returns the row that the iterator is at.
-func (r *Indexed) standsOn() item {
-	it := item{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
+func (r *Indexed) copyCurrent() bufferedRow {
+	it := bufferedRow{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
 	it.rec.Payload = bytes.Clone(r.rec.Payload)
 	return it
 }

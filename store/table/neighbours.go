@@ -21,7 +21,7 @@ type neighbours struct {
 // Where a walk gives up.
 const (
 	closeKeys = 8 // most steps to a key; a search costs about as many
-	mostFar   = 4 // keys farther than that, behind which all are searched for
+	maxFar    = 4 // keys farther than that, behind which all are searched for
 )
 
 // present is Table.Present by the row's key. The record is valid until the next call.
@@ -42,7 +42,7 @@ func (n *neighbours) present(key []byte) (row.Record, bool, error) {
 // walk moves to key if it is close; known is false when it is not. Keys that are
 // not in order are never close.
 func (n *neighbours) walk(key []byte) (raw []byte, found, known bool, err error) {
-	if n.far >= mostFar {
+	if n.far >= maxFar {
 		return nil, false, false, nil
 	}
 	if n.it == nil {

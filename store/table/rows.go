@@ -59,11 +59,11 @@ type Rows struct {
 	view    *store.View
 	user    ident.UserID
 	need    Need
-	ahead   *ahead // nil until a row was cold
-	key     []byte // of a row from ahead; nil for one that it stands on
+	ahead   *readAhead // nil until a row was cold
+	key     []byte     // of a row from ahead; nil for one that it stands on
 	scan    scanner
-	run     *run // nil unless batches are being read
-	blocks  pinned
+	run     *segmentRun // nil unless batches are being read
+	blocks  blockPins
 	lo, hi  []byte // of the span
 	reverse bool
 }
@@ -139,10 +139,10 @@ func (r *Rows) Next() bool {
 // cached reads the current row from the block cache, and reports whether it did. That costs
 // as much as a hot row, so only a long walk that may get batches does better by scanning.
 func (r *Rows) cached() bool {
-	if r.need.Batches && r.scan.passed >= max(longLook, r.need.Rows) && r.batches() && r.scans() {
+	if r.need.Batches && r.scan.passed >= max(longWindow, r.need.Rows) && r.batches() && r.scans() {
 		return false
 	}
-	if !r.blocks.thaw(&r.table, &r.rec) {
+	if !r.blocks.fill(&r.table, &r.rec) {
 		return false
 	}
 	r.scan.passed++
@@ -154,7 +154,7 @@ func (r *Rows) cached() bool {
 func (r *Rows) take() bool {
 	ok, err := r.scan.scan.Take(&r.rec)
 	if err != nil {
-		r.scan.give()
+		r.scan.abandon()
 		return r.lookAhead()
 	}
 	if r.scan.batches != nil {
@@ -166,7 +166,7 @@ func (r *Rows) take() bool {
 // scans reports whether cold rows are scanned from here on.
 func (r *Rows) scans() bool {
 	return r.scan.scan != nil ||
-		r.need.Values && r.scan.due() && r.scan.ask(r.ctx, r.table, r.view, r.wanted())
+		r.need.Values && r.scan.due() && r.scan.open(r.ctx, r.table, r.view, r.wanted())
 }
 
 // checkEvery is how many rows are walked between two looks at the context.
@@ -206,25 +206,25 @@ func (r *Rows) takeAhead() bool {
 // lookAhead reads ahead from the row that it stands on.
 func (r *Rows) lookAhead() bool {
 	if r.ahead == nil {
-		r.ahead = newAhead(r.need)
+		r.ahead = newReadAhead(r.need)
 	}
 	r.read-- // it is counted when it is taken
-	first, _ := r.standsOn()
-	r.ahead.look(r.ctx, r.table, r.view, r.user, first, func() (item, bool, error) {
+	first, _ := r.copyCurrent()
+	r.ahead.fill(r.ctx, r.table, r.view, r.user, first, func() (bufferedRow, bool, error) {
 		for r.it.Next() {
-			it, err := r.standsOn()
+			it, err := r.copyCurrent()
 			if err != nil || r.need.Filter.Covers(it.rec.Seq) {
 				return it, err == nil, err
 			}
 		}
-		return item{}, false, r.it.Err()
+		return bufferedRow{}, false, r.it.Err()
 	})
 	r.scan.passed += len(r.ahead.items)
 	return r.takeAhead()
 }
 
 // standsOn returns the row that the iterator is at.
-func (r *Rows) standsOn() (it item, err error) {
+func (r *Rows) copyCurrent() (it bufferedRow, err error) {
 	it.key, it.value = bytes.Clone(r.it.Key()), bytes.Clone(r.it.Value())
 	err = it.rec.Parse(it.value)
 	return it, err
@@ -253,7 +253,7 @@ func (r *Rows) Err() error { return cmp.Or(r.err, r.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (r *Rows) Close() error {
-	if r.read > 0 && r.read <= longLook && !r.headers {
+	if r.read > 0 && r.read <= longWindow && !r.headers {
 		r.table.noteRead(r.user, r.rec.Seq)
 	}
 	r.scan.close()

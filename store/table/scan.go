@@ -45,33 +45,33 @@ type Outlook struct {
 // meets its first cold row, and again behind some that were fetched; whoever gives
 // scans knows when they are worth it.
 type scanner struct {
-	scan    Scan
-	batches BatchScan // scan, if the walk uses it for batches
-	never   bool      // it failed, or the walk can't
-	passed  int       // cold rows that were fetched
-	asked   int       // how often it has asked
+	scan     Scan
+	batches  BatchScan // scan, if the walk uses it for batches
+	disabled bool      // it failed, or the walk can't
+	passed   int       // cold rows that were fetched
+	asked    int       // how often it has asked
 }
 
 // asks are the numbers of rows behind which a scanner asks.
-var asks = [...]int{0, firstLook, longLook}
+var scanThresholds = [...]int{0, firstWindow, longWindow}
 
 // due reports whether it is time to ask.
 func (s *scanner) due() bool {
-	return !s.never && s.asked < len(asks) && s.passed >= asks[s.asked]
+	return !s.disabled && s.asked < len(scanThresholds) && s.passed >= scanThresholds[s.asked]
 }
 
 // ask asks for a scan and reports whether there is one.
-func (s *scanner) ask(ctx context.Context, t Table, v *store.View, w Wanted) bool {
+func (s *scanner) open(ctx context.Context, t Table, v *store.View, w Wanted) bool {
 	for s.due() {
 		s.asked++
 	}
 	if t.Cold == nil {
-		s.never = true
+		s.disabled = true
 		return false
 	}
 	w.Passed = s.passed
 	scan, err := t.Cold.Scan(ctx, v, w)
-	s.scan, s.never = scan, err != nil // then whoever needs the row hears why
+	s.scan, s.disabled = scan, err != nil // then whoever needs the row hears why
 	if w.Batches {
 		s.batches, _ = scan.(BatchScan)
 	}
@@ -80,9 +80,9 @@ func (s *scanner) ask(ctx context.Context, t Table, v *store.View, w Wanted) boo
 
 // give gives up scanning: a row that could not be read may be the only one that
 // is damaged or away, and is fetched by itself.
-func (s *scanner) give() {
+func (s *scanner) abandon() {
 	s.close()
-	s.never = true
+	s.disabled = true
 }
 
 func (s *scanner) close() {

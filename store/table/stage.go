@@ -65,16 +65,16 @@ func (t Table) Stage(b *store.Batch, w Write) (delta int, err error) {
 		change.Prev = old.Seq
 		if w.Op != row.Append || old.Run != w.Piece.Column {
 			key := row.VersionKey(w.User, w.PK, old.Seq)
-			b.Put(t.Part, key, row.AppendRecord(sized(old.Payload), *old))
+			b.Put(t.Part, key, row.AppendRecord(bufferFor(old.Payload), *old))
 		}
 	}
 	if key := row.Key(w.User, w.PK); w.Op == row.Append && w.Tail != nil {
 		stored, suffix := w.Tail.Encode(*w.Present, next, w.Text)
 		b.Extend(t.Part, key, stored, suffix)
 	} else {
-		b.Put(t.Part, key, row.AppendRecord(sized(next.Payload), next))
+		b.Put(t.Part, key, row.AppendRecord(bufferFor(next.Payload), next))
 	}
-	b.Put(t.Part, row.ChangeKey(w.User, w.Seq), row.AppendChange(sized(w.PK), change))
+	b.Put(t.Part, row.ChangeKey(w.User, w.Seq), row.AppendChange(bufferFor(w.PK), change))
 	if w.Origin != nil && w.Origin.Label != "" {
 		b.Put(t.Part, row.LabelKey(w.User, w.Origin.Label, w.Seq), nil)
 	}
@@ -88,7 +88,7 @@ func (t Table) Stage(b *store.Batch, w Write) (delta int, err error) {
 }
 
 // sized returns room for a record or a change with content.
-func sized(content []byte) []byte {
+func bufferFor(content []byte) []byte {
 	const header = 24
 	return make([]byte, 0, header+len(content))
 }

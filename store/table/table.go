@@ -51,7 +51,7 @@ func (t Table) Get(ctx context.Context, v *store.View, user ident.UserID, pk []b
 		t.noteRead(user, rec.Seq)
 	}
 	if rec.Cold {
-		rec, err = t.thaw(ctx, v, user, rec)
+		rec, err = t.fetchPayload(ctx, v, user, rec)
 		found = err == nil
 	}
 	return rec, found, err
