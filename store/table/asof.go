@@ -11,11 +11,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// AsOf returns the record of a key that was current at seq, and whether there
-// was one, tombstones included. present is what Get of the same view gives. It
-// costs a few reads, and within a run one for each append since.
+// AsOf returns the record of a key that was current at seq, which may be a
+// tombstone, and whether there was one. present is the result of Get in the same
+// view. It costs a few reads, and one more for each append to the row since seq.
 //
-// REQUIRES: present is not Cold, and seq not below Trimmed of the same view.
+// REQUIRES: present is not Cold, and seq is not below Trimmed of the same view.
 func (t Table) AsOf(
 	v *store.View, user ident.UserID, pk []byte, present row.Record, seq clock.Seq,
 ) (rec row.Record, found bool, err error) {
@@ -47,15 +47,14 @@ func (t Table) AsOf(
 			return rec, false, errRun(t)
 		case e.Prev <= seq:
 			rec = next.Before(e.Prev, e.Piece.Offset)
-			rec.Deleted = false // as next is where it had expired and was replaced
+			rec.Deleted = false // next is a tombstone if the row expired and was replaced
 			return rec, true, nil
 		}
 		at = e.Prev
 	}
 }
 
-// firstAfter returns the first record of a key after seq that is stored:
-// among the versions, else the present one.
+// firstAfter returns a key's oldest stored version after seq, or else the current record.
 func (t Table) firstAfter(
 	v *store.View, user ident.UserID, pk []byte, seq clock.Seq, present row.Record,
 ) (row.Record, bool, error) {
@@ -68,7 +67,7 @@ func (t Table) firstAfter(
 	return present, true, nil
 }
 
-// version returns the first record of a range of versions.
+// version returns the first record in a range of version keys, and whether there is one.
 func (t Table) version(v *store.View, r store.Range) (
 	rec row.Record, found bool, err error,
 ) {

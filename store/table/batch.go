@@ -7,7 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Batch holds consecutive live rows of a walk, column by column. It must not be modified.
+// Batch holds consecutive live rows of an iteration, column by column. It must not be modified.
 type Batch struct {
 	Schema ident.SchemaVersion
 	// Seqs has one element per row, and is never empty.
@@ -17,15 +17,16 @@ type Batch struct {
 	Columns [][]value.Value
 }
 
-// BatchScan is a [Scan] that can read runs of rows without their records.
+// BatchScan is a [Scan] that can read consecutive rows of a segment (a run) without their records.
 type BatchScan interface {
 	Scan
 
-	// Run must be called after each successful Take of a forward walk, with the record's
-	// primary key and its number among all records of the walk. If the records that follow
-	// are known to be exactly the next rows of the same segment, it returns how many they
-	// are and the key of the last one, which is within the wanted range. The caller must
-	// then read all of them with Read, or close the scan.
+	// Run must be called after each successful Take of a forward iteration, with the
+	// record's primary key and its number among all records so far. If the records
+	// that follow are known to be exactly the next rows of the same segment, it
+	// returns how many they are and the key of the last one, which is within the
+	// wanted range. The caller must then read all of them with Read, or close the
+	// scan.
 	Run(pk []byte, number int) (rows int, last []byte)
 
 	// Read moves over the next rows of the run and returns their number, which is not 0.
@@ -33,17 +34,17 @@ type BatchScan interface {
 	Read(b *Batch) (rows int, err error)
 }
 
-// run is a sequence of records that a walk reads from a segment, without visiting their
-// keys. Until the run ends, the cursor stays on the record before it.
+// segmentRun is a sequence of rows that Rows reads from a segment, without visiting
+// their keys. Until the run ends, the cursor stays on the record before it.
 type segmentRun struct {
 	scan       BatchScan
-	done, left int    // rows
-	last       []byte // primary key
+	done, left int    // the numbers of rows read and remaining
+	last       []byte // the primary key of the run's last row
 	batch      Batch
 }
 
-// Batch returns the rows that Next has moved over, in key order, or nil if the walk stands on
-// a single row. The batch is valid until the next call of Next.
+// Batch returns the rows that Next has moved over, in key order, or nil if the iterator is at a
+// single row. The batch is valid until the next call of Next.
 func (r *Rows) Batch() *Batch {
 	if r.run == nil || r.run.done == 0 {
 		return nil
@@ -51,7 +52,7 @@ func (r *Rows) Batch() *Batch {
 	return &r.run.batch
 }
 
-// batches reports whether the walk may return batches. Bounds on the seq are tested on each
+// batches reports whether the iterator may return batches. Bounds on the seq are tested on each
 // record before its row is read, which a batch would prevent.
 func (r *Rows) batches() bool {
 	f := r.need.Filter
@@ -85,8 +86,8 @@ func (r *Rows) nextBatch() bool {
 	return false
 }
 
-// abandonRun gives up a scan that failed within a run. The remaining rows are fetched, so an
-// error is reported at the same row as without batches.
+// abandonRun closes a scan that failed within a run, and moves the cursor past the rows already
+// read. The rest are fetched, so an error is reported at the same row as without batches.
 func (r *Rows) abandonRun() {
 	done := r.run.done
 	r.run = nil

@@ -10,15 +10,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// BlockCache is a [Cold] that lets a walk read the rows that it holds in memory directly,
-// with one lookup per block rather than a Fetch.
+// BlockCache is a [Cold] whose cached rows an iterator can read directly, with one lookup per block
+// rather than a Fetch.
 type BlockCache interface {
 	Cold
 
 	// CachedBlock returns the block that contains a row, or nil if it is not in memory.
 	CachedBlock(p store.Partition, at row.Place) *Block
 
-	// CountCached records how many rows a walk has read from such blocks.
+	// CountCached records how many rows an iterator has read from cached blocks.
 	CountCached(rows int)
 }
 
@@ -29,7 +29,7 @@ type Block struct {
 	Codec    serde.ID
 	Seqs     []clock.Seq
 	Payloads [][]byte
-	Bytes    int64 // in memory, approximately
+	Bytes    int64 // approximate size in memory
 }
 
 func (b *Block) has(at row.Place) bool {
@@ -37,23 +37,23 @@ func (b *Block) has(at row.Place) bool {
 		at.Ordinal-b.First.Ordinal < uint32(len(b.Seqs))
 }
 
-// Limits on the blocks that one walk keeps, which the cache may have evicted since.
+// Limits on the blocks that one iterator keeps alive, even if the cache evicts them.
 const (
 	pinnedBlocks = 64
 	pinnedBytes  = 4 << 20
 )
 
-// pinned holds the blocks that a walk has used last, so that most rows need no lock.
+// blockPins holds the blocks that an iterator has used last, so that most rows need no lock.
 type blockPins struct {
 	last   *Block
 	recent *[pinnedBlocks]*Block // direct-mapped; nil until a second block is used
-	bytes  int64                 // of recent
+	bytes  int64                 // total size of the blocks in recent
 	shift  int                   // log2 of the most rows in a block so far
-	rows   int                   // read, and not yet counted by the cache
+	rows   int                   // rows read, and not yet reported to CountCached
 }
 
-// thaw gives a cold record its payload if that is in memory, and reports whether it is. A
-// row that does not match its record is left to Fetch, which reports the damage.
+// fill sets a cold record's payload from a cached block, and reports whether it could. A row that
+// does not match its record is left to Fetch, which reports the damage.
 func (p *blockPins) fill(t *Table, rec *row.Record) bool {
 	at := rec.Place()
 	if !p.last.has(at) && !p.find(t, at) {
@@ -70,7 +70,7 @@ func (p *blockPins) fill(t *Table, rec *row.Record) bool {
 	return true
 }
 
-// find makes the block of a row the last one, if it is in memory.
+// find sets p.last to the block that contains a row, and reports whether that block is cached.
 func (p *blockPins) find(t *Table, at row.Place) bool {
 	if p.recent != nil {
 		if b := *p.slot(at); b.has(at) {

@@ -21,9 +21,9 @@ type Entry struct {
 	row.Change
 }
 
-// Changes walks a user's history upwards. It is used by one goroutine and must
-// be closed. The walk costs what changed, not what exists; the rows themselves
-// are read by Images only.
+// Changes iterates over a user's history, oldest first. It is used by one goroutine
+// and must be closed. It reads only the change index; rows are read by Images and
+// After.
 //
 //	for changes.Next() { use(changes.Entry()) }
 //	err := changes.Close()
@@ -36,14 +36,14 @@ type Changes struct {
 	entry Entry
 	err   error
 
-	// The last record of the run that Images was asked for last.
+	// The last record of the latest run of appends that Images has read, and its key.
 	run   row.Record
 	runPK []byte
 }
 
-// Changes walks the changes of user with a seq above after. A caller who needs
-// all of them compares after with Trimmed of the same view first. The caller
-// holds v until Close; ctx ends the reading of cold rows.
+// Changes iterates over a user's changes with a seq above after. Some are missing
+// if after is below Trimmed of the same view. The caller holds v until Close; ctx
+// cancels the reading of cold rows.
 func (t Table) Changes(
 	ctx context.Context, v *store.View, user ident.UserID, after clock.Seq,
 ) *Changes {
@@ -76,11 +76,11 @@ func parseEntry(it store.Iterator) (Entry, ident.UserID, error) {
 	return Entry{Seq: seq, Change: change}, user, err
 }
 
-// Entry returns the present change.
+// Entry returns the current change.
 func (c *Changes) Entry() Entry { return c.entry }
 
-// Images returns the row before and after the present change, in memory that
-// stays: before is nil for an Insert, after is the tombstone for a Delete.
+// Images returns the row before and after the current change; the caller may keep
+// both. before is nil for an Insert, and after is the tombstone for a Delete.
 func (c *Changes) Images() (before, after *row.Record, err error) {
 	if c.entry.Op == row.Append {
 		return c.appendImages()
@@ -94,7 +94,7 @@ func (c *Changes) Images() (before, after *row.Record, err error) {
 	return before, after, err
 }
 
-// After returns the row after the present change, as Images does. It is not for an Append.
+// After returns the row after the current change, like Images. It must not be called for an Append.
 func (c *Changes) After() (*row.Record, error) {
 	pk := bytes.Clone(c.entry.PK)
 	rec, found, err := c.table.Peek(c.view, c.user, pk)
@@ -110,8 +110,8 @@ func (c *Changes) After() (*row.Record, error) {
 	return c.version(pk, c.entry.Seq)
 }
 
-// appended returns the images of an Append: the last record of its run with as
-// much text as there was.
+// appendImages is Images for an Append. Consecutive appends store only their last
+// record, so both images are that record with its text cut to the earlier length.
 func (c *Changes) appendImages() (before, after *row.Record, err error) {
 	e := &c.entry
 	if c.run.Seq < e.Seq || !bytes.Equal(c.runPK, e.PK) {
@@ -137,8 +137,7 @@ func (c *Changes) appendImages() (before, after *row.Record, err error) {
 	return &old, &now, nil
 }
 
-// version reads an overwritten record. The trimmed part of the history aside,
-// every change has its images.
+// version reads an overwritten record, which must exist unless its change was trimmed.
 func (c *Changes) version(pk []byte, seq clock.Seq) (*row.Record, error) {
 	raw, found, err := c.view.Get(c.table.Part, row.VersionKey(c.user, pk, seq))
 	rec, found, err := parse(raw, found, err)
@@ -153,7 +152,7 @@ func (c *Changes) version(pk []byte, seq clock.Seq) (*row.Record, error) {
 	return &rec, nil
 }
 
-// Err returns what ended the walk early, if anything did.
+// Err returns the error that ended the iteration, if any.
 func (c *Changes) Err() error { return cmp.Or(c.err, c.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
@@ -162,7 +161,7 @@ func (c *Changes) Close() error {
 	return c.err
 }
 
-// Change returns the change of a user's rows that has a seq, and whether the history has it.
+// Change returns a user's change at seq, and whether the history has it.
 func (t Table) Change(v *store.View, user ident.UserID, seq clock.Seq) (Entry, bool, error) {
 	raw, found, err := v.Get(t.Part, row.ChangeKey(user, seq))
 	if err != nil || !found {
@@ -199,7 +198,8 @@ func (t Table) NewestChanges(
 	return nil
 }
 
-// labelledChange returns the change that a row.LabelKey lists, if it has the label.
+// labelledChange returns the change that a row.LabelKey refers to. Those keys have
+// only a hash of the label, so ok reports whether the label really matches.
 func (t Table) labelledChange(v *store.View, user ident.UserID, label string, key []byte) (
 	e Entry, ok bool, err error,
 ) {

@@ -15,18 +15,16 @@ import (
 
 // Cold reads rows out of segments. It is safe for concurrent use.
 type Cold interface {
-	// Fetch makes records of a user's rows whole, which are cold as of v and have
-	// their Seq. After an error some of them may be whole. columns are those that
-	// are needed, nil for all: the others may be NULL, and the record is not Thawed
-	// then.
+	// Fetch loads the payloads of a user's records, which are cold in v and have their
+	// Seq. After an error, some may be loaded. columns lists the needed columns, or is
+	// nil for all; others may be NULL, and the record is then not Thawed.
 	Fetch(ctx context.Context, v *store.View, p store.Partition, u ident.UserID,
 		columns []ident.ColumnID, recs []*row.Record) error
-	// Scan begins a long read of rows that are cold as of v, which the caller holds
-	// until it is closed. It is nil where rows are better fetched, or can't be
-	// scanned.
+	// Scan begins a long read of rows that are cold in v. The caller holds v until it
+	// closes the Scan. The result is nil if Fetch is cheaper or a scan is impossible.
 	Scan(ctx context.Context, v *store.View, w Wanted) (Scan, error)
-	// Outlook tells what a read would meet; it reads no rows. Passed says how many
-	// a read may go through.
+	// Outlook estimates which segments a read would use, and reads no rows. Here,
+	// w.Passed is the most rows that the read may visit.
 	Outlook(ctx context.Context, v *store.View, w Wanted) (Outlook, error)
 }
 
@@ -44,15 +42,15 @@ type Owner struct {
 	User ident.UserID
 }
 
-// noteRead records the use of a row that was looked up, or at which a short walk ended. A long walk
-// does not count: it costs no more when its rows are cold, and backups make one every night.
+// noteRead records the use of a row that was looked up, or at which a short iteration ended. A long
+// one does not count: it costs no more when its rows are cold, and backups make one every night.
 func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
 	if c, ok := t.Cold.(rowuse.Source); ok {
 		c.RowUse().Record(t.Part.Name, u, seq)
 	}
 }
 
-// thaw returns a cold record whole.
+// fetchPayload returns a cold record with its payload.
 func (t Table) fetchPayload(
 	ctx context.Context, v *store.View, u ident.UserID, rec row.Record,
 ) (row.Record, error) {
@@ -64,33 +62,33 @@ func (t Table) fetchPayload(
 	return rec, err
 }
 
-// The first row that is cold makes a walk look ahead: the next rows are read at
-// once, and those among them that are cold fetched together. How many they are
-// grows with the walk, so that who wants few rows has few fetched.
+// At a cold row, an iterator reads a window of rows ahead, and fetches the cold
+// ones together. The window starts small and doubles, so that a short read fetches
+// few rows.
 const (
 	firstWindow = 16
 	maxWindow   = 4096
-	longWindow  = 256     // from here on other columns than are needed are left out
-	windowBytes = 4 << 20 // of rows; what is fetched may be twice that once
+	longWindow  = 256     // from this many rows on, only the needed columns are fetched
+	windowBytes = 4 << 20 // per window; one fetch may be twice as large
 )
 
-// ahead are rows that were read before they are asked for.
+// readAhead buffers the rows that an iterator has read beyond its position.
 type readAhead struct {
 	items  []bufferedRow
-	at     int // of the next one
-	window int // of the next look
+	at     int // index of the next item to return
+	window int // number of rows that the next fill reads
 	need   Need
 	ended  bool
-	err    error // what the walk met behind items
+	err    error // the error that ended the iteration after items
 
-	// single says that some of items could not be fetched. Each is tried again
-	// when it is asked for: perhaps the one that fails is not.
+	// fetchFailed is set if the items could not be fetched together. Each is then
+	// fetched when it is reached, since the caller may stop before the faulty one.
 	fetchFailed bool
 }
 
-// item is a row that was read ahead, in memory that stays.
+// bufferedRow is a row that was read ahead. It owns its memory.
 type bufferedRow struct {
-	key, value []byte // where the walk was, and what it had there
+	key, value []byte // the iterator's key and value for the row
 	rec        row.Record
 }
 
@@ -117,7 +115,7 @@ func (a *readAhead) take(
 	return it, err == nil, err
 }
 
-// look reads ahead from first, a cold row, with next.
+// fill buffers the cold row first and up to a window of rows from next, and fetches their payloads.
 func (a *readAhead) fill(ctx context.Context, t Table, v *store.View, u ident.UserID,
 	first bufferedRow, next func() (it bufferedRow, ok bool, err error),
 ) {
@@ -135,7 +133,7 @@ func (a *readAhead) fill(ctx context.Context, t Table, v *store.View, u ident.Us
 	a.fetch(ctx, t, v, u)
 }
 
-// fetch makes the items whole that are cold.
+// fetch loads the payloads of the cold items, and adapts the window to their size.
 func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserID) {
 	recs := make([]*row.Record, 0, len(a.items))
 	for i := range a.items {
@@ -144,7 +142,7 @@ func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.U
 		}
 	}
 	columns := a.need.Columns
-	if a.window < longWindow { // whole rows are kept for who asks next
+	if a.window < longWindow { // fetch complete rows, which are cached for later reads
 		columns = nil
 	}
 	a.fetchFailed = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil
@@ -160,8 +158,8 @@ func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.U
 	}
 }
 
-// Keyed walks the rows of some keys of a user, in the order in which they are
-// given. It is used by one goroutine and must be closed.
+// Keyed iterates over the rows of a list of primary keys, in the list's order. It
+// is used by one goroutine and must be closed.
 type Keyed struct {
 	ctx     context.Context
 	table   Table
@@ -169,15 +167,15 @@ type Keyed struct {
 	user    ident.UserID
 	need    Need
 	records Finder
-	pks     [][]byte // to come
+	pks     [][]byte // the remaining keys
 	pk      []byte
 	rec     row.Record
 	ahead   *readAhead
 	err     error
 }
 
-// RowsByKey walks the rows that entries of an index name, as Indexed reads
-// them. The caller holds v until Close.
+// RowsByKey iterates over the rows of primary keys that were read from an index. A
+// missing row is corruption. The caller holds v until Close.
 func (t Table) RowsByKey(
 	ctx context.Context, v *store.View, u ident.UserID, pks [][]byte, n Need,
 ) *Keyed {
@@ -236,16 +234,16 @@ func (k *Keyed) read(keep bool) (it bufferedRow, ok bool, err error) {
 	return it, err == nil, err
 }
 
-// Record returns the present row.
+// Record returns the current row.
 func (k *Keyed) Record() row.Record { return k.rec }
 
-// PK returns the present row's primary key.
+// PK returns the current row's primary key.
 func (k *Keyed) PK() []byte { return k.pk }
 
-// Err returns what ended the walk early, if anything did.
+// Err returns the error that ended the iteration, if any.
 func (k *Keyed) Err() error { return k.err }
 
-// Close ends the walk and returns Err's error. It may be called twice.
+// Close ends the iteration and returns Err's error. It may be called twice.
 func (k *Keyed) Close() error {
 	k.pks, k.ahead = nil, nil
 	k.err = cmp.Or(k.err, k.records.Close())

@@ -8,14 +8,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// noteCounter begins the keys that hold the highest AUTO_INCREMENT value of each user.
+// noteCounter is the prefix of the keys that hold each user's highest AUTO_INCREMENT value.
 const noteCounter = "counter"
 
-// CounterKey returns the key of a user's counter. That of the empty id is a prefix of all others.
+// CounterKey returns the key of a user's AUTO_INCREMENT counter. For "" it is the prefix of all.
 func CounterKey(u ident.UserID) []byte { return noteKey(noteCounter, u) }
 
-// Counter returns the highest AUTO_INCREMENT value that a user has used, or 0, including what b
-// will change; a nil b changes nothing.
+// Counter returns the highest AUTO_INCREMENT value that a user has used, or 0. It includes the
+// writes staged in b, which may be nil.
 func (t Table) Counter(v *store.View, b *store.Batch, u ident.UserID) (uint64, error) {
 	if b == nil {
 		return parseCounter(v.Get(t.Part, noteKey(noteCounter, u)))
@@ -23,7 +23,7 @@ func (t Table) Counter(v *store.View, b *store.Batch, u ident.UserID) (uint64, e
 	return parseCounter(b.Get(v, t.Part, noteKey(noteCounter, u)))
 }
 
-// RaiseCounter stages n as a user's highest AUTO_INCREMENT value, unless that is higher.
+// RaiseCounter stages n as a user's highest AUTO_INCREMENT value, unless the counter is higher.
 func (t Table) RaiseCounter(v *store.View, b *store.Batch, u ident.UserID, n uint64) error {
 	now, err := t.Counter(v, b, u)
 	if err == nil && n > now {

@@ -13,29 +13,29 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Erasure says which part of a partition goes, in two passes: what a user had, and
-// when that is gone what indexes have left of it.
+// Erasure describes one step of removing a user's data from a partition. The first
+// pass removes rows and history, and the second their index entries.
 type Erasure struct {
 	User   ident.UserID
-	UpTo   clock.Seq // what is newer stays
-	Cursor Cursor    // where the piece before ended, nil to begin a pass
-	Limit  int       // keys looked at, at most
-	// Entries is the second pass, over these indexes. The first one does without:
-	// the entries of a cold row can't be told without its file.
+	UpTo   clock.Seq // newer rows and changes are kept
+	Cursor Cursor    // where the previous step ended; nil begins a pass
+	Limit  int       // the most keys to visit in this step
+	// Entries selects the second pass, over Indexes, which must be in ascending order.
+	// The first can't compute a cold row's entries without reading its segment.
 	Entries bool
 	Indexes []ident.IndexID
 }
 
-// Erased tells how far a piece of an erasure came.
+// Erased is the result of one step of an erasure.
 type Erased struct {
-	Cursor  Cursor // for the next piece, when not Done
-	Done    bool   // with the pass
-	Removed int    // keys
-	Rows    int    // live rows, by which the caller lowers the count
+	Cursor  Cursor // where the next step begins, unless Done
+	Done    bool   // the pass is complete
+	Removed int    // number of keys removed
+	Rows    int    // number of live rows removed; the caller lowers the count
 }
 
-// Names of notes about a user, which follows: that an erasure goes on, and up to
-// which seq the last one went, behind which the user's history begins.
+// Prefixes of the metadata keys (notes) that record, for each user, that an erasure
+// is in progress, and the seq up to which the last one removed data.
 const (
 	noteErasing = "erasing"
 	noteErased  = "erased"
@@ -43,16 +43,16 @@ const (
 
 func noteKey(name string, u ident.UserID) []byte { return row.MetaKey(name + "\x00" + string(u)) }
 
-// ErasedKey returns the key of the note that ErasedUpTo reads.
+// ErasedKey returns the metadata key that stores the seq up to which a user's data was erased.
 func ErasedKey(u ident.UserID) []byte { return noteKey(noteErased, u) }
 
-// Erase stages the removal of a piece of what a user has from up to e.UpTo: changes,
-// rows and tombstones, versions that no row is left of; then entries of indexes
-// that no row is left of. The segments that held the rows are left to their end:
-// nothing points to them. Keys are found in v alone, so b must not hold writes of the user.
+// Erase stages one step of removing a user's data up to e.UpTo: changes, rows,
+// tombstones and the versions of removed rows, or in the second pass their index
+// entries. Segments are deleted later, once nothing points to them. It finds keys
+// only in v, so b must not hold writes of the user.
 //
-// Between the first piece and the last the user's entries are without rows: who
-// erases sees to it that nobody reads the user's rows.
+// Until the last step, index entries may lack their rows, so the caller must
+// prevent reads of the user's rows.
 func (t Table) Erase(v *store.View, b *store.Batch, e Erasure, seq clock.Seq) (
 	out Erased, err error,
 ) {
@@ -77,21 +77,21 @@ func (t Table) Erase(v *store.View, b *store.Batch, e Erasure, seq clock.Seq) (
 	return s.out, s.releaseSegments(seq)
 }
 
-// Erasing reports whether an erasure of what a user has goes on.
+// Erasing reports whether an erasure of the user's data is in progress.
 func (t Table) Erasing(v *store.View, u ident.UserID) (bool, error) {
 	_, found, err := v.Get(t.Part, noteKey(noteErasing, u))
 	return found, err
 }
 
-// ErasedUpTo returns the seq up to which all that a user had was erased, 0 for
-// never. A cursor below it is of rows that are gone without a change that says so.
+// ErasedUpTo returns the seq up to which a user's data was erased, or 0. A reader
+// whose cursor is below it may have rows whose removal is not in the history.
 func (t Table) ErasedUpTo(v *store.View, u ident.UserID) (clock.Seq, error) {
 	n, err := counter(v.Get(t.Part, noteKey(noteErased, u)))
 	return clock.Seq(n), err
 }
 
-// HasOf reports whether a partition has anything of a user but segments: rows,
-// history, a counter, or an erasure that goes on.
+// HasOf reports whether a partition has any data of a user, apart from segments:
+// rows, history, a counter, or an erasure in progress.
 func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 	s := &eraseStep{table: t, view: v, Erasure: Erasure{User: u, UpTo: clock.MaxSeq - 1}}
 	for _, space := range s.ranges() {
@@ -107,7 +107,7 @@ func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 	return t.Erasing(v, u)
 }
 
-// erasing is one piece of an erasure.
+// eraseStep is the state of one call of Erase.
 type eraseStep struct {
 	Erasure
 	table  Table
@@ -118,7 +118,7 @@ type eraseStep struct {
 	out    Erased
 }
 
-// erasable is a range of keys of a user, and what is done with each.
+// eraseRange is a range of a user's keys, and the function that handles each key.
 type eraseRange struct {
 	lo, hi []byte
 	visit  func(key, value []byte) error
@@ -160,7 +160,7 @@ func (s *eraseStep) ranges() (list []eraseRange) {
 	return list
 }
 
-// begin notes that the user's rows go. Cursors from before are void from now on.
+// begin records the start of an erasure, which invalidates the user's earlier cursors.
 func (s *eraseStep) begin() {
 	seq := binary.BigEndian.AppendUint64(nil, uint64(s.UpTo))
 	s.batch.Delete(s.table.Part, noteKey(noteCounter, s.User))
@@ -169,14 +169,14 @@ func (s *eraseStep) begin() {
 	s.batch.Put(s.table.Part, noteKey(noteErased, s.User), seq)
 }
 
-// walk goes through a space, and returns where to go on when that was too much.
+// walk visits a range from s.Cursor on. If the budget runs out, it returns the next key; else nil.
 func (s *eraseStep) walk(space eraseRange) (next []byte, err error) {
 	lo := space.lo
 	if bytes.Compare(s.Cursor, lo) > 0 {
 		lo = s.Cursor
 	}
 	if bytes.Compare(lo, space.hi) >= 0 {
-		return nil, nil // a piece before was through
+		return nil, nil // an earlier step has finished this range
 	}
 	it := s.view.Scan(s.table.Part, store.Range{Lo: lo, Hi: space.hi})
 	defer func() { err = errors.Join(err, it.Close()) }()
@@ -197,7 +197,7 @@ func (s *eraseStep) remove(key []byte) {
 	s.out.Removed++
 }
 
-// entry removes an index entry, unless its row is there. rest is key without the index's prefix.
+// entry removes an index entry unless its row exists. rest is key without the index's prefix.
 func (s *eraseStep) entry(x ident.IndexID, key, rest, value []byte) error {
 	if textblock.IsRecent(x) || textblock.IsPackedKey(rest) {
 		s.remove(key)
@@ -210,14 +210,14 @@ func (s *eraseStep) entry(x ident.IndexID, key, rest, value []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case pk == nil: // an earlier piece has removed the digest's entry
+	case pk == nil: // an earlier step has removed the digest's entry
 		s.remove(key)
 		return nil
 	}
 	return s.removeIfOrphaned(pk, key)
 }
 
-// indexAgain makes a row that stays pending in the packed full-text indexes, which were emptied.
+// indexAgain marks a surviving row as pending in the packed full-text indexes, which were emptied.
 func (s *eraseStep) indexAgain(key, _ []byte) error {
 	pk := key[len(row.UserPrefix(s.User, 0)):]
 	for _, x := range s.Indexes {
@@ -228,7 +228,7 @@ func (s *eraseStep) indexAgain(key, _ []byte) error {
 	return nil
 }
 
-// unlessRow removes what belongs to a row, unless that is there.
+// removeIfOrphaned removes key, a version or index entry of the row pk, unless that row exists.
 func (s *eraseStep) removeIfOrphaned(pk, key []byte) error {
 	_, found, err := s.table.Present(s.view, s.batch, s.User, pk)
 	if err == nil && !found {
@@ -237,7 +237,7 @@ func (s *eraseStep) removeIfOrphaned(pk, key []byte) error {
 	return err
 }
 
-// row removes a row or a tombstone.
+// row removes a row or a tombstone, unless it is newer than s.UpTo.
 func (s *eraseStep) row(key, value []byte) error {
 	if staged, found, known := s.batch.Lookup(s.table.Part, key); known {
 		if !found {
@@ -251,7 +251,7 @@ func (s *eraseStep) row(key, value []byte) error {
 	}
 	pk := key[len(row.UserPrefix(s.User, 0)):]
 	switch {
-	case rec.Deleted: // it may be listed as one that outlives its history
+	case rec.Deleted: // Trim may have listed the tombstone for a later removal
 		s.batch.Delete(s.table.Part, row.TombstoneKey(rec.Seq, s.User, pk))
 	case rec.Cold:
 		s.lost[rec.Place().Segment]++
@@ -263,9 +263,9 @@ func (s *eraseStep) row(key, value []byte) error {
 	return nil
 }
 
-// lose stages that the rows point to their segments no more.
+// releaseSegments stages that the removed cold rows no longer point to their segments.
 func (s *eraseStep) releaseSegments(seq clock.Seq) error {
-	for id, n := range s.lost { // the order of what is staged shows nowhere
+	for id, n := range s.lost { // the order of the map does not affect the result
 		if err := s.table.add(s.view, s.batch, counterCold, -int(n)); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type Finder struct {
 	blocks blockPins
 
 	fetches  int32
-	notedDay int32 // of the last row whose use was recorded
+	notedDay int32 // the day on which the last row passed to noteRead was written
 }
 
 // Finder returns a Finder of a user's records.
@@ -57,7 +57,7 @@ func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found boo
 // Fetches returns how often Get has needed a cold row that was not in memory.
 func (f *Finder) Fetches() int { return int(f.fetches) }
 
-// cached gives a cold record its payload if that is in memory, and reports whether it is.
+// cached sets a cold record's payload from the block cache, and reports whether it could.
 func (f *Finder) cached(rec *row.Record) bool { return f.blocks.fill(&f.table, rec) }
 
 // indexed is Peek for a key that an index entry refers to, whose row must exist.

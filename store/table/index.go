@@ -14,18 +14,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// A partition holds the entries of the table's secondary indexes: one for each
-// live row and index, staged in the batch of the row. The package does not know
-// the columns of an index; who writes a row says which entries come and go.
+// A partition holds the entries of the table's secondary indexes: one for each live
+// row and index, staged in the same batch as the row. This package has no index
+// definitions, so the writer of a row passes the entries to add and remove.
 
-// PutEntry stages the entry of the row pk. Who puts a unique one has made sure
-// with Owner that no other row has it.
+// PutEntry stages an index entry of the row pk. For a unique entry, the caller must
+// have checked with Owner that no other row has it.
 func (t Table) PutEntry(b *store.Batch, u ident.UserID, pk []byte, e row.Entry) {
 	b.Put(t.Part, e.Key(u, pk), e.Value(pk))
 }
 
-// RemoveEntry stages the removal of the entry of the row pk; nothing is staged
-// when another row has it, or none.
+// RemoveEntry stages the removal of an index entry of the row pk. It leaves a
+// unique entry that belongs to another row.
 func (t Table) RemoveEntry(
 	v *store.View, b *store.Batch, u ident.UserID, pk []byte, e row.Entry,
 ) error {
@@ -39,8 +39,8 @@ func (t Table) RemoveEntry(
 	return nil
 }
 
-// Owner returns the primary key of the row that has a unique entry, over what b
-// will change; a nil b changes nothing.
+// Owner returns the primary key of the row that has a unique index entry. It
+// includes the writes staged in b, which may be nil.
 func (t Table) Owner(v *store.View, b *store.Batch, u ident.UserID, e row.Entry) (
 	pk []byte, found bool, err error,
 ) {
@@ -70,8 +70,9 @@ func (t Table) KeyOfDigest(v *store.View, u ident.UserID, x ident.IndexID, diges
 	return pk, it.Close()
 }
 
-// Carried returns the entries of a live row that stand beside its last change,
-// over what b will change. There are some in tables whose rows are evicted.
+// Carried returns the index entries that are stored with the change at seq,
+// including writes staged in b. Only tables whose rows are evicted store them; see
+// Write.Entries.
 func (t Table) Carried(v *store.View, b *store.Batch, u ident.UserID, seq clock.Seq) (
 	[]row.Entry, error,
 ) {
@@ -83,7 +84,7 @@ func (t Table) Carried(v *store.View, b *store.Batch, u ident.UserID, seq clock.
 	return c.Entries, err
 }
 
-// Carry stages other entries beside the change at seq, which must be there.
+// Carry replaces the index entries that are stored with the change at seq, which must exist.
 func (t Table) Carry(v *store.View, b *store.Batch, u ident.UserID, seq clock.Seq,
 	entries []row.Entry,
 ) error {
@@ -105,16 +106,14 @@ func (t Table) Carry(v *store.View, b *store.Batch, u ident.UserID, seq clock.Se
 	return nil
 }
 
-// completeIndex begins the names of the counters that say which indexes are
-// complete; the number of the index follows.
+// completeIndex, followed by an index's id, is the key that marks the index as complete.
 const completeIndex = "index"
 
 func completeKey(x ident.IndexID) []byte {
 	return row.MetaKey(string(binary.BigEndian.AppendUint32([]byte(completeIndex), uint32(x))))
 }
 
-// CompleteIndex stages the note that an index has an entry for every live row
-// from now on.
+// CompleteIndex stages the mark that an index has an entry for every live row from now on.
 func (t Table) CompleteIndex(b *store.Batch, x ident.IndexID) {
 	b.Put(t.Part, completeKey(x), binary.BigEndian.AppendUint64(nil, 1))
 }
@@ -135,7 +134,7 @@ func (t Table) DropIndex(b *store.Batch, x ident.IndexID) {
 	}
 }
 
-// Entries walks the entries of a user in an index. It is used by one goroutine
+// Entries iterates over a user's entries in an index. It is used by one goroutine
 // and must be closed.
 type Entries struct {
 	it          store.Cursor
@@ -144,16 +143,15 @@ type Entries struct {
 	err         error
 }
 
-// ScanIndex walks the entries whose columns, with the primary key behind them,
-// are within s, in that order. Only a prefix of the columns may bound s where
-// the index is unique, since its entries end with their columns.
+// ScanIndex iterates in order over the entries whose [Entries.Key] is within s.
+// Keys of a unique index lack the primary key, so there s may have only columns.
 func (t Table) ScanIndex(v *store.View, u ident.UserID, x ident.IndexID, s Span) *Entries {
 	e := &Entries{it: v.Cursor(t.Part, row.IndexPrefix(u, x, 0))}
 	e.Seek(s)
 	return e
 }
 
-// Seek restarts the walk over another span, which costs less than a new walk.
+// Seek restarts the iteration over another span, which costs less than a new iterator.
 func (e *Entries) Seek(s Span) { e.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse}) }
 
 // Next moves to the next entry, the first one on the first call.
@@ -175,8 +173,8 @@ func (e *Entries) Walk(lo, hi []byte, visit func(key, value []byte) bool) error 
 	return e.Err()
 }
 
-// Key returns where the entry stands in the index: its columns, with the
-// primary key behind them unless it is unique. It is valid until Next or Close.
+// Key returns the entry's sort key: its columns, followed by the primary key unless
+// the entry is unique. It is valid until Next or Close.
 func (e *Entries) Key() []byte { return e.key }
 
 // Columns returns the encoded columns of the entry, valid until Next or Close.
@@ -185,7 +183,7 @@ func (e *Entries) Columns() []byte { return e.columns }
 // PK returns the primary key of the entry's row, valid until Next or Close.
 func (e *Entries) PK() []byte { return e.pk }
 
-// Err returns what ended the walk early, if anything did.
+// Err returns the error that ended the iteration, if any.
 func (e *Entries) Err() error { return cmp.Or(e.err, e.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.
@@ -194,8 +192,7 @@ func (e *Entries) Close() error {
 	return e.err
 }
 
-// Indexed walks the rows of a user in the order of an index, as Rows walks them
-// in the order of the key.
+// Indexed is like [Rows], but iterates in the order of an index.
 type Indexed struct {
 	*Entries
 	ctx   context.Context
@@ -204,15 +201,15 @@ type Indexed struct {
 	user  ident.UserID
 	rec   row.Record
 	read  int
-	ahead *readAhead // nil until a row was cold
+	ahead *readAhead // nil until the first cold row
 
 	headers bool
 	need    Need
 	records Finder
 }
 
-// RowsByIndex is ScanIndex with the rows. ctx ends the reading of cold ones. The
-// caller holds v until Close.
+// RowsByIndex is like ScanIndex, but also reads each entry's row. ctx cancels the
+// reading of cold rows. The caller holds v until Close.
 func (t Table) RowsByIndex(
 	ctx context.Context, v *store.View, u ident.UserID, x ident.IndexID, s Span,
 ) *Indexed {
@@ -220,7 +217,7 @@ func (t Table) RowsByIndex(
 		headers: s.Headers, records: t.Finder(v, u)}
 }
 
-// Seek is Rows.Seek.
+// Seek restarts the iteration over another span of the index, like [Rows.Seek].
 func (r *Indexed) Seek(s Span) {
 	r.ahead, r.headers = nil, s.Headers
 	r.Entries.Seek(s)
@@ -232,7 +229,7 @@ func (r *Indexed) Close() error {
 	return r.Entries.Close()
 }
 
-// Need is Rows.Need.
+// Need declares which rows and columns the caller needs, like [Rows.Need].
 func (r *Indexed) Need(n Need) { r.need = n }
 
 // Next moves to the next row, the first one on the first call.
@@ -269,12 +266,12 @@ func (r *Indexed) takeAhead() bool {
 	return ok && err == nil
 }
 
-// lookAhead reads ahead from the row that it stands on.
+// lookAhead fills the read-ahead buffer, starting at the current row, and moves to that row.
 func (r *Indexed) lookAhead() bool {
 	if r.ahead == nil {
 		r.ahead = newReadAhead(r.need)
 	}
-	r.read-- // it is counted when it is taken
+	r.read-- // takeAhead counts the row again
 	r.ahead.fill(r.ctx, r.table, r.view, r.user, r.copyCurrent(), func() (bufferedRow, bool, error) {
 		if !r.Entries.Next() {
 			return bufferedRow{}, false, r.Entries.Err()
@@ -287,14 +284,14 @@ func (r *Indexed) lookAhead() bool {
 	return r.takeAhead()
 }
 
-// standsOn returns the row that the iterator is at.
+// copyCurrent returns a copy of the row that the iterator is at.
 func (r *Indexed) copyCurrent() bufferedRow {
 	it := bufferedRow{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
 	it.rec.Payload = bytes.Clone(r.rec.Payload)
 	return it
 }
 
-// Indexed returns the row that an entry of an index names.
+// Indexed returns the row for a primary key from an index entry. A missing row is corruption.
 func (t Table) Indexed(ctx context.Context, v *store.View, u ident.UserID, pk []byte) (
 	row.Record, error,
 ) {
@@ -310,10 +307,10 @@ func (t Table) errDanglingEntry() error {
 		"drop the index and create it again", t.Part.Name)
 }
 
-// Record returns the present row. Its payload is valid until Next or Close.
+// Record returns the current row. Its payload is valid until Next or Close.
 func (r *Indexed) Record() row.Record { return r.rec }
 
-// Present is Record without a copy; see Rows.Present.
+// Present returns the current row without copying it; see [Rows.Present].
 func (r *Indexed) Present() *row.Record { return &r.rec }
 
 // Read returns how many rows were read so far.

@@ -7,24 +7,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// neighbours finds records by keys that mostly lie side by side, in the order of
-// the keys: a walk over them costs a fraction of a search for each.
+// neighbours looks up records whose keys are ascending and mostly adjacent.
+// Stepping an iterator to them costs a fraction of a search for each.
 type neighbours struct {
 	table Table
 	view  *store.View
 	batch *store.Batch
 	it    store.Iterator // nil when none is open
 	ended bool
-	far   int // keys that were not close to the one before
+	far   int // number of keys that stepping did not reach
 }
 
-// Where a walk gives up.
+// Limits after which neighbours searches for a key instead of stepping to it.
 const (
 	closeKeys = 8 // most steps to a key; a search costs about as many
-	maxFar    = 4 // keys farther than that, behind which all are searched for
+	maxFar    = 4 // after this many unreached keys, all are searched for
 )
 
-// present is Table.Present by the row's key. The record is valid until the next call.
+// present is Table.Present for a complete store key. The record is valid until the next call.
 func (n *neighbours) present(key []byte) (row.Record, bool, error) {
 	raw, found, known := n.batch.Lookup(n.table.Part, key)
 	if !known {
@@ -39,8 +39,8 @@ func (n *neighbours) present(key []byte) (row.Record, bool, error) {
 	return parse(n.view.Get(n.table.Part, key))
 }
 
-// walk moves to key if it is close; known is false when it is not. Keys that are
-// not in order are never close.
+// walk steps the iterator to key. known is false if key is not within closeKeys
+// steps ahead, and the caller must then search for it.
 func (n *neighbours) walk(key []byte) (raw []byte, found, known bool, err error) {
 	if n.far >= maxFar {
 		return nil, false, false, nil

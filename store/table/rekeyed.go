@@ -12,7 +12,7 @@ import (
 // because it held the id of an erased user.
 const noteRekeyed = "rekeyed"
 
-// RekeyedNote returns the pair that raises an owner's [Table.HistoryFloor] to seq.
+// RekeyedNote returns the key and value that raise an owner's [Table.HistoryFloor] to seq.
 func RekeyedNote(u ident.UserID, seq clock.Seq) (key, value []byte) {
 	return noteKey(noteRekeyed, u), binary.BigEndian.AppendUint64(nil, uint64(seq))
 }

@@ -11,39 +11,38 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Span is the part [Lo, Hi) of a user's primary keys and the direction to
-// walk it. A nil Lo is the first key, a nil Hi the end.
+// Span is the range [Lo, Hi) of a user's primary keys, and the direction of
+// iteration. A nil Lo is the first key, and a nil Hi the end.
 type Span struct {
 	Lo, Hi  []byte
 	Reverse bool
-	// Headers says that the values of the rows are not needed: records of cold
-	// rows are given as they are.
+	// Headers is set if the rows' values are not needed, so cold rows are not fetched.
 	Headers bool
 }
 
-// Need is what whoever walks rows knows of what is needed of them; the zero Need
-// is everything. More may be taken.
+// Need is a hint about the rows and columns that a reader will use, which limits
+// how much cold data is read. The zero Need means everything.
 type Need struct {
-	Rows    int              // 0 when nobody knows how many
-	Columns []ident.ColumnID // nil for all; of cold rows others may be NULL
-	// Filter says which rows are needed, nil for all; its columns are among Columns.
-	// Of the others, cold ones may be left out.
+	Rows    int              // the expected number, or 0 if unknown; the reader may take more
+	Columns []ident.ColumnID // nil for all; other columns of cold rows may be NULL
+	// Filter selects the needed rows, or is nil for all. Its columns must be among
+	// Columns. Cold rows that it rejects may be skipped.
 	Filter *row.Filter
-	// Values says that records may have Values in place of a payload, which lets a
-	// long walk scan.
+	// Values allows records with decoded Values in place of a payload, which lets a
+	// long iteration use a [Scan].
 	Values bool
 	// ColdFilter, if set, returns a filter that replaces Filter. It is called only when the
 	// first cold row is met, so reads of hot rows don't pay for building it.
 	ColdFilter func() *row.Filter
-	// Batches lets a forward walk return whole batches. The caller then needs no PK for those
+	// Batches lets a forward iteration return whole batches. The caller then needs no PK for those
 	// rows. It has no effect without Values. See [Rows.Batch].
 	Batches bool
 	// Transient lets [Keyed] return payloads that are valid only until its next row.
 	Transient bool
 }
 
-// Rows walks the records of one user, tombstones included. It is used by one
-// goroutine and must be closed.
+// Rows iterates over the records of one user, including tombstones. It is used by
+// one goroutine and must be closed.
 //
 //	for rows.Next() { use(rows.PK(), rows.Record()) }
 //	err := rows.Close()
@@ -59,24 +58,24 @@ type Rows struct {
 	view    *store.View
 	user    ident.UserID
 	need    Need
-	ahead   *readAhead // nil until a row was cold
-	key     []byte     // of a row from ahead; nil for one that it stands on
+	ahead   *readAhead // nil until the first cold row
+	key     []byte     // the current key if the row came from ahead; else nil
 	scan    scanner
 	run     *segmentRun // nil unless batches are being read
 	blocks  blockPins
-	lo, hi  []byte // of the span
+	lo, hi  []byte // the bounds of the Span
 	reverse bool
 }
 
-// Headers is Scan with Span.Headers, for who does not need the values of rows and
-// for tables that have no cold ones.
+// Headers is Scan with Span.Headers, for callers that need no values and for tables
+// without cold rows.
 func (t Table) Headers(v *store.View, user ident.UserID, s Span) *Rows {
 	s.Headers = true
 	return t.scan(v, user, s)
 }
 
-// Scan walks the rows of a user in the order of their primary keys. ctx ends the
-// reading of cold ones. The caller holds v until Close.
+// Scan iterates over a user's rows in primary key order. ctx cancels the reading of
+// cold rows. The caller holds v until Close.
 func (t Table) Scan(ctx context.Context, v *store.View, user ident.UserID, s Span) *Rows {
 	rows := t.scan(v, user, s)
 	rows.ctx = ctx
@@ -89,8 +88,8 @@ func (t Table) scan(v *store.View, user ident.UserID, s Span) *Rows {
 	return rows
 }
 
-// Seek restarts the walk over another span, which costs less than a new walk. The keys of s
-// must not change until the next Seek.
+// Seek restarts the iteration over another span, which costs less than a new iterator. The keys of
+// s must not change until the next Seek.
 func (r *Rows) Seek(s Span) {
 	r.scan.close()
 	r.scan, r.ahead, r.key, r.run = scanner{}, nil, nil, nil
@@ -98,8 +97,9 @@ func (r *Rows) Seek(s Span) {
 	r.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse})
 }
 
-// Need says what is needed of the rows, before the first Next. It is no part of the
-// Span, whose keys would not stay on the caller's stack then.
+// Need declares which rows and columns the caller needs. Call it before the first
+// Next. It is not a field of Span, because the span's keys would then escape to the
+// heap.
 func (r *Rows) Need(n Need) { r.need = n }
 
 // Next moves to the next row, the first one on the first call.
@@ -136,8 +136,8 @@ func (r *Rows) Next() bool {
 	return false
 }
 
-// cached reads the current row from the block cache, and reports whether it did. That costs
-// as much as a hot row, so only a long walk that may get batches does better by scanning.
+// cached reads the current row from the block cache, and reports whether it did. That costs as much
+// as a hot row, so only a long iteration that may get batches does better by scanning.
 func (r *Rows) cached() bool {
 	if r.need.Batches && r.scan.passed >= max(longWindow, r.need.Rows) && r.batches() && r.scans() {
 		return false
@@ -149,8 +149,8 @@ func (r *Rows) cached() bool {
 	return true
 }
 
-// take reads the current record's row through the scan, and reports whether the walk stands
-// on a row or a batch afterwards.
+// take reads the current record's row through the scan, and reports whether the iterator is at a
+// row or a batch afterwards.
 func (r *Rows) take() bool {
 	ok, err := r.scan.scan.Take(&r.rec)
 	if err != nil {
@@ -163,16 +163,16 @@ func (r *Rows) take() bool {
 	return ok || r.run != nil && r.nextBatch()
 }
 
-// scans reports whether cold rows are scanned from here on.
+// scans reports whether cold rows are read through a Scan, and opens one if that is due.
 func (r *Rows) scans() bool {
 	return r.scan.scan != nil ||
 		r.need.Values && r.scan.due() && r.scan.open(r.ctx, r.table, r.view, r.wanted())
 }
 
-// checkEvery is how many rows are walked between two looks at the context.
+// checkEvery is the number of rows between two checks of the context.
 const checkEvery = 1024
 
-// alive reports whether the walk's context is still running, and ends the walk if not.
+// alive reports whether the iteration may continue. It sets r.err if the context has ended.
 func (r *Rows) alive() bool {
 	if r.ctx != nil && r.ctx.Err() != nil {
 		r.err = fault.From(r.ctx.Err())
@@ -180,7 +180,7 @@ func (r *Rows) alive() bool {
 	return r.err == nil
 }
 
-// wanted is what is left to be read, for a scan.
+// wanted describes the iteration's range and needs for Cold.Scan.
 func (r *Rows) wanted() Wanted {
 	if r.need.ColdFilter != nil {
 		r.need.Filter, r.need.ColdFilter = r.need.ColdFilter(), nil
@@ -203,12 +203,12 @@ func (r *Rows) takeAhead() bool {
 	return ok
 }
 
-// lookAhead reads ahead from the row that it stands on.
+// lookAhead fills the read-ahead buffer, starting at the current row, and moves to that row.
 func (r *Rows) lookAhead() bool {
 	if r.ahead == nil {
 		r.ahead = newReadAhead(r.need)
 	}
-	r.read-- // it is counted when it is taken
+	r.read-- // takeAhead counts the row again
 	first, _ := r.copyCurrent()
 	r.ahead.fill(r.ctx, r.table, r.view, r.user, first, func() (bufferedRow, bool, error) {
 		for r.it.Next() {
@@ -223,21 +223,21 @@ func (r *Rows) lookAhead() bool {
 	return r.takeAhead()
 }
 
-// standsOn returns the row that the iterator is at.
+// copyCurrent returns a copy of the row that the iterator is at.
 func (r *Rows) copyCurrent() (it bufferedRow, err error) {
 	it.key, it.value = bytes.Clone(r.it.Key()), bytes.Clone(r.it.Value())
 	err = it.rec.Parse(it.value)
 	return it, err
 }
 
-// Record returns the present row. Its payload is valid until Next or Close.
+// Record returns the current row. Its payload is valid until Next or Close.
 func (r *Rows) Record() row.Record { return r.rec }
 
-// Present is Record without a copy, for walks over very many rows. It is not to
-// be changed, nor kept beyond Next or Close.
+// Present is Record without a copy, for iterations over very many rows. The caller
+// must not modify the record, or use it after Next or Close.
 func (r *Rows) Present() *row.Record { return &r.rec }
 
-// PK returns the present row's primary key, valid until Next or Close.
+// PK returns the current row's primary key, valid until Next or Close.
 func (r *Rows) PK() []byte {
 	if r.key != nil {
 		return r.key
@@ -248,7 +248,7 @@ func (r *Rows) PK() []byte {
 // Read returns how many rows were read so far.
 func (r *Rows) Read() int { return r.read }
 
-// Err returns what ended the walk early, if anything did.
+// Err returns the error that ended the iteration, if any.
 func (r *Rows) Err() error { return cmp.Or(r.err, r.it.Err()) }
 
 // Close frees the iterator and returns Err's error. It may be called twice.

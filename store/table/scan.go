@@ -11,13 +11,13 @@ import (
 // Scan reads long runs of cold rows, without those that a filter excludes. It is
 // used by one goroutine and must be closed.
 type Scan interface {
-	// Take gives a cold record its Values, which are valid until the next call, or
-	// reports that the filter excludes it. After an error the record is as it was.
+	// Take sets a cold record's Values, which are valid until the next call. ok is
+	// false if the filter excludes the row. After an error the record is unchanged.
 	Take(rec *row.Record) (ok bool, err error)
 	Close()
 }
 
-// Wanted is what a long read of a user's rows is about.
+// Wanted describes a long read of a user's cold rows.
 type Wanted struct {
 	Part    store.Partition
 	User    ident.UserID
@@ -29,38 +29,37 @@ type Wanted struct {
 	Passed  int  // how many cold rows were read already
 }
 
-// Outlook is what a read of a user's rows would meet of segments.
+// Outlook estimates how many segments and rows a read of a user's rows would use.
 type Outlook struct {
-	Segments     int   // of the user that have rows
-	ByKey        int   // of these, those that have none in the range of keys
-	ByStatistics int   // of the rest, those whose statistics meet no condition
-	Groups       int   // row groups of what is left
-	GroupsPruned int   // of these, those whose statistics meet no condition
-	Rows         int64 // that point to what is left
-	Scans        bool  // rather than to fetch rows one by one
+	Segments     int   // the user's segments that have live rows
+	ByKey        int   // segments skipped because no key is in the range
+	ByStatistics int   // further segments that the filter excludes by their statistics
+	Groups       int   // row groups in the remaining segments
+	GroupsPruned int   // row groups that the filter excludes by their statistics
+	Rows         int64 // live rows in the remaining segments
+	Scans        bool  // the read would use a Scan rather than Fetch
 	Unknown      bool  // statistics could not be read
 }
 
-// scanner is the part of a walk that scans segments. It asks for a scan when it
-// meets its first cold row, and again behind some that were fetched; whoever gives
-// scans knows when they are worth it.
+// scanner holds the Scan of a Rows. It requests one at the first cold row, and
+// again as the iteration gets longer; Cold.Scan decides whether it is worthwhile.
 type scanner struct {
 	scan     Scan
-	batches  BatchScan // scan, if the walk uses it for batches
-	disabled bool      // it failed, or the walk can't
-	passed   int       // cold rows that were fetched
-	asked    int       // how often it has asked
+	batches  BatchScan // the same scan, if it is used for batches
+	disabled bool      // scanning has failed or is impossible
+	passed   int       // number of cold rows read without a scan
+	asked    int       // number of scanThresholds that have been tried
 }
 
-// asks are the numbers of rows behind which a scanner asks.
+// scanThresholds are the numbers of cold rows after which a scanner requests a Scan.
 var scanThresholds = [...]int{0, firstWindow, longWindow}
 
-// due reports whether it is time to ask.
+// due reports whether the next of the scanThresholds has been reached.
 func (s *scanner) due() bool {
 	return !s.disabled && s.asked < len(scanThresholds) && s.passed >= scanThresholds[s.asked]
 }
 
-// ask asks for a scan and reports whether there is one.
+// open requests a Scan from t.Cold, and reports whether it got one.
 func (s *scanner) open(ctx context.Context, t Table, v *store.View, w Wanted) bool {
 	for s.due() {
 		s.asked++
@@ -71,15 +70,15 @@ func (s *scanner) open(ctx context.Context, t Table, v *store.View, w Wanted) bo
 	}
 	w.Passed = s.passed
 	scan, err := t.Cold.Scan(ctx, v, w)
-	s.scan, s.disabled = scan, err != nil // then whoever needs the row hears why
+	s.scan, s.disabled = scan, err != nil // Fetch reports the error if a row is needed
 	if w.Batches {
 		s.batches, _ = scan.(BatchScan)
 	}
 	return scan != nil
 }
 
-// give gives up scanning: a row that could not be read may be the only one that
-// is damaged or away, and is fetched by itself.
+// abandon stops scanning for good after an error. The remaining rows are fetched,
+// so that a damaged or unavailable row fails only a read that reaches it.
 func (s *scanner) abandon() {
 	s.close()
 	s.disabled = true

@@ -10,28 +10,28 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Swap says that payloads of a user's rows are in a segment. It changes nothing
-// that anybody reads.
+// Swap lists rows of a user whose payloads were copied to a segment. Applying it
+// does not change the result of any read.
 type Swap struct {
 	User    ident.UserID
 	Segment ident.SegmentID
 	Rows    []Moved
 }
 
-// Moved is a row whose payload is in a segment. It counts only while the row has
-// the seq that it had when it was copied there, and is where it was then.
+// Moved is a row whose payload was copied to a segment. It is ignored if the row's
+// seq or location has changed since the copy.
 type Moved struct {
 	PK      []byte
 	Seq     clock.Seq
-	From    ident.SegmentID // 0 for beside its key
+	From    ident.SegmentID // the row's segment before the copy; 0 for a hot row
 	Ordinal uint32
 }
 
-// coldBytes is what the record of a cold row takes, mostly.
+// coldBytes is the typical size of a cold row's record.
 const coldBytes = 28
 
-// Swap stages that the rows of s point to their segment, which is There, and
-// returns how many do. Those that have changed since are left as they are.
+// Swap points the rows of s to their new segment, which must be manifest.There, and
+// returns how many it has staged. It skips rows that have changed since the copy.
 func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done int, err error) {
 	e, found, err := manifest.Get(v, b, t.Part, s.User, s.Segment)
 	if err != nil || !found || e.State != manifest.There {
@@ -72,7 +72,7 @@ func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done 
 	if err := t.add(v, b, counterCold, colder); err != nil {
 		return 0, err
 	}
-	for id, n := range lost { // the order of what is staged shows nowhere
+	for id, n := range lost { // the order of the map does not affect the result
 		if err := t.lose(v, b, s.User, id, n, seq); err != nil {
 			return 0, err
 		}
@@ -80,9 +80,9 @@ func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done 
 	return done, nil
 }
 
-// Lose stages that the record of a user's row, which was cold, points to its
-// segment no more: at seq it was changed or deleted. With the last pointer the
-// segment is Dying.
+// Lose stages that a cold row no longer points to its segment, because it was
+// changed or deleted at seq. A segment that loses its last row becomes
+// manifest.Dying.
 func (t Table) Lose(
 	v *store.View, b *store.Batch, u ident.UserID, id ident.SegmentID, seq clock.Seq,
 ) error {
@@ -97,7 +97,7 @@ func (t Table) lose(
 ) error {
 	e, found, err := manifest.Get(v, b, t.Part, u, id)
 	if err != nil || !found {
-		return err // a segment without an entry is found by whoever reads the row
+		return err // a missing manifest entry is reported when the row is read
 	}
 	e.Live -= min(n, e.Live)
 	if e.DeadSince == 0 {
@@ -110,10 +110,10 @@ func (t Table) lose(
 	return nil
 }
 
-// EditSegment stages the next step in the life of a segment, and reports whether
-// it is one: to Pending when there is no entry, to There from Pending, to Dying
-// from Pending or when nothing points to it, and to no State at all, which
-// removes the entry, from Dying.
+// EditSegment stages a change of a segment's state, and reports whether it is
+// allowed: to Pending for a new segment, from Pending to There, to Dying from
+// Pending or once no row points to it, and from Dying to the zero State, which
+// removes the entry.
 func (t Table) EditSegment(
 	v *store.View, b *store.Batch, u ident.UserID, next manifest.Entry,
 ) (done bool, err error) {

@@ -14,39 +14,38 @@ type Write struct {
 	User ident.UserID
 	PK   []byte
 	Op   row.Op
-	Seq  clock.Seq // above the present record's
+	Seq  clock.Seq // must be above Present.Seq
 	Last bool      // the last change of its commit
 
-	// Present is the record that Table.Present gave, nil when there is none:
-	// none or a tombstone for an Insert, a live row for all others. A cold one was
-	// made whole: what is overwritten stays among the versions beside its key.
+	// Present is the result of Table.Present: nil or a tombstone for an Insert, and a
+	// live row otherwise. A cold row must have been fetched, because overwritten
+	// versions are kept in the store.
 	Present *row.Record
 
-	// The new row. A Delete has none: its tombstone keeps the present row. That
-	// of an Append is of the present one's schema version and codec.
+	// The new row. A Delete has none: its tombstone keeps the current row. An Append
+	// must have the schema version and codec of Present.
 	Schema  ident.SchemaVersion
 	Codec   serde.ID
 	Payload []byte
-	Piece   row.Piece // of an Append
+	Piece   row.Piece // the column and range of the text that an Append adds
 	// Tail, if set, lets an Append store only its Text; see [row.Tail.Encode].
 	Tail *row.Tail
 	Text []byte
 
-	// Entries are all that indexes hold of the new row, in a table whose rows are
-	// evicted: Evict removes them with it. They are not staged themselves.
+	// Entries are the new row's index entries, in a table whose rows are evicted. They
+	// are stored with the change so that Evict can remove them; PutEntry adds them.
 	Entries []row.Entry
 	// Origin, unless it is nil, is stored with the change, which is then also listed under its label.
 	Origin *row.Origin
 }
 
-// Stage puts w into b: the new record in the place of the present one, the
-// present one among the versions, and the entry of the change index. An Append
-// that goes on with the present record's run leaves no version: the images of a
-// run are read from its last record. Stage
-// returns by how much the number of live rows changes, for AddCount. Nothing
-// but w decides what is staged, so every replica stages the same. A Write that
-// does not fit its Present is an INTERNAL fault and stages nothing. b keeps
-// w.Payload.
+// Stage adds w to b: the new record, the overwritten one as a version, and the
+// entry in the change index. Consecutive appends to a column store no versions,
+// which are derived from the last record. It returns the change in the number of
+// live rows, for AddCount. b keeps w.Payload.
+//
+// The result depends only on w, so all replicas stage the same. If w does not fit
+// w.Present, Stage returns an INTERNAL error and stages nothing.
 func (t Table) Stage(b *store.Batch, w Write) (delta int, err error) {
 	if err := w.check(); err != nil {
 		return 0, err
@@ -87,7 +86,7 @@ func (t Table) Stage(b *store.Batch, w Write) (delta int, err error) {
 	return delta, nil
 }
 
-// sized returns room for a record or a change with content.
+// bufferFor returns an empty buffer with room for a record or change that holds content.
 func bufferFor(content []byte) []byte {
 	const header = 24
 	return make([]byte, 0, header+len(content))

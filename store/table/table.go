@@ -1,16 +1,14 @@
-// Package table is a table as one thing: rows, their change index, their
-// overwritten versions and some counters, in one partition. It reads through a
+// Package table stores a table in one partition: its rows, their change index,
+// their overwritten versions, index entries and counters. It reads through a
 // store.View and stages its writes into a store.Batch.
 //
-// The payload of a row may be cold: in a segment, where only its place is known
-// here. Whoever reads rows gets them whole, fetched by Table.Cold; whether a row
-// is there and its seq are known without. A cold row that can't be fetched is an
-// error of the reads that need it, and of no other.
+// A row may be cold: its payload is in a segment, and its record has only the seq
+// and the location. Reads fetch the payload through Table.Cold. If that fails, only
+// the reads that need the payload fail.
 //
-// It decides nothing: preconditions, sequence numbers and what may be trimmed
-// are the caller's, and so is hiding tombstones. Writers stage one after
-// another over the same batch; readers are safe for concurrent use. It keeps
-// no state and runs no goroutines.
+// The caller checks preconditions, assigns seqs, decides what may be trimmed and
+// hides tombstones. Writes to one batch must not be concurrent; reads may be. The
+// package keeps no state and runs no goroutines.
 package table
 
 import (
@@ -36,9 +34,9 @@ type Table struct {
 // The counters of a partition, eight big-endian bytes each.
 const (
 	counterRows    = "rows"    // live rows
-	counterCold    = "cold"    // those that are cold
+	counterCold    = "cold"    // live rows that are cold
 	counterTrimmed = "trimmed" // the highest seq whose change was trimmed
-	counterBegun   = "begun"   // the seq behind which the partition's history begins
+	counterBegun   = "begun"   // the seq after which the partition's history begins
 )
 
 // Get returns the record of a user's primary key, and whether there is one. A
@@ -57,13 +55,14 @@ func (t Table) Get(ctx context.Context, v *store.View, user ident.UserID, pk []b
 	return rec, found, err
 }
 
-// Peek is Get for who does not need the row's values: the record may be Cold.
+// Peek is like Get, but does not fetch the payload of a cold row.
 func (t Table) Peek(v *store.View, user ident.UserID, pk []byte) (row.Record, bool, error) {
 	return parse(v.Get(t.Part, row.Key(user, pk)))
 }
 
-// Present is Peek over what b will change: the record that a writer judges its
-// preconditions by and hands to Stage. Its payload is not to be changed.
+// Present is like Peek, but includes the writes staged in b. A writer checks its
+// preconditions on this record and passes it to Stage. Its payload must not be
+// modified.
 func (t Table) Present(
 	v *store.View, b *store.Batch, user ident.UserID, pk []byte,
 ) (row.Record, bool, error) {
@@ -95,8 +94,8 @@ func (t Table) Count(v *store.View) (int64, error) {
 	return int64(n), err
 }
 
-// AddCount changes the number of live rows by delta, the sum of what Stage
-// returned. It reads the number over b.
+// AddCount changes the number of live rows by delta, the sum of the results of
+// Stage. It includes earlier changes staged in b.
 func (t Table) AddCount(v *store.View, b *store.Batch, delta int) error {
 	return t.add(v, b, counterRows, delta)
 }
@@ -107,7 +106,7 @@ func (t Table) ColdRows(v *store.View) (int64, error) {
 	return int64(n), err
 }
 
-// AddCold is AddCount for those of them that are cold.
+// AddCold is like AddCount for the number of cold rows.
 func (t Table) AddCold(v *store.View, b *store.Batch, delta int) error {
 	return t.add(v, b, counterCold, delta)
 }
@@ -123,7 +122,7 @@ func (t Table) add(v *store.View, b *store.Batch, name string, delta int) error 
 	return t.put(b, name, int64(n)+int64(delta))
 }
 
-// PutCount sets the number of live rows, for who knows it without reading.
+// PutCount stages n as the number of live rows, without reading the old number.
 func (t Table) PutCount(b *store.Batch, n int64) error { return t.put(b, counterRows, n) }
 
 func (t Table) put(b *store.Batch, name string, n int64) error {
@@ -136,15 +135,14 @@ func (t Table) put(b *store.Batch, name string, n int64) error {
 	return nil
 }
 
-// Trimmed returns the highest seq whose change is gone from the history, 0
-// when all is there. A reader of changes whose cursor is below it must be told
-// to read everything again.
+// Trimmed returns the highest seq whose change was removed from the history, or 0.
+// A reader of changes whose cursor is below it must read all rows again.
 func (t Table) Trimmed(v *store.View) (clock.Seq, error) {
 	n, err := counter(v.Get(t.Part, row.MetaKey(counterTrimmed)))
 	return clock.Seq(n), err
 }
 
-// Begin notes the seq behind which the history of a new partition begins.
+// Begin records the seq after which the history of a new partition begins.
 func (t Table) Begin(b *store.Batch, seq clock.Seq) {
 	key, val := BegunPair(seq)
 	b.Put(t.Part, key, val)
@@ -155,9 +153,9 @@ func BegunPair(seq clock.Seq) (key, val []byte) {
 	return row.MetaKey(counterBegun), binary.BigEndian.AppendUint64(nil, uint64(seq))
 }
 
-// Begun returns what Begin noted, 0 for a partition of before it was noted. A
-// cursor below it is of another table, or of what the table was before it was
-// truncated.
+// Begun returns the seq that Begin recorded, or 0 if the partition predates that
+// record. A lower cursor belongs to another table, or to this one before a
+// TRUNCATE.
 func (t Table) Begun(v *store.View) (clock.Seq, error) {
 	n, err := counter(v.Get(t.Part, row.MetaKey(counterBegun)))
 	return clock.Seq(n), err
@@ -173,7 +171,7 @@ func counter(raw []byte, found bool, err error) (uint64, error) {
 	return binary.BigEndian.Uint64(raw), nil
 }
 
-// IsRowCount reports whether key is that of the number of a partition's live or cold rows.
+// IsRowCount reports whether key holds the partition's number of live rows or of cold rows.
 func IsRowCount(key []byte) bool {
 	return bytes.Equal(key, row.MetaKey(counterRows)) || bytes.Equal(key, row.MetaKey(counterCold))
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Cursor is where a Trim goes on; nil is the start. Its content is private to
-// the package, it may be stored and used with a later view.
+// Cursor is the position at which Trim, Evict or Erase continues; nil is the start.
+// It is opaque, and may be stored and used with a later view.
 type Cursor []byte
 
-// Trim stages the removal of a piece of the history of all users: each change
-// below below, the version that it overwrote, and the row that it deleted
-// unless it was inserted again. A row that was deleted at or behind keep stays as
-// a tombstone until a later Trim, whose keep is above; 0 keeps none. It looks at
-// limit changes, users and tombstones at most, so that a writer does it in
-// bounded pieces between commits: call it with the cursor it returned until done.
-// It also raises Trimmed. removed counts the changes and the tombstones that
-// outlived theirs. Everything is read over b, v being the view below it.
+// Trim stages the removal of old history of all users: each change with a seq less
+// than below, the version that it overwrote, and the tombstone that it left. It
+// raises Trimmed. A tombstone with a seq of at least keep stays until a later Trim
+// has a higher keep; 0 keeps none.
+//
+// One call visits at most limit changes, users and tombstones, so that it fits
+// between commits: call it with the returned cursor until done. removed counts
+// changes and kept tombstones. Reads include the writes staged in b.
 func (t Table) Trim(
 	v *store.View, b *store.Batch, from Cursor, below, keep clock.Seq, limit int,
 ) (next Cursor, done bool, removed int, err error) {
@@ -37,12 +37,10 @@ func (t Table) Trim(
 	return next, done, s.removed, err
 }
 
-// Evict is Trim for a table whose rows are gone when they are older than
-// below: it removes each row that the change before below wrote last too. rows
-// counts the live ones among them, by which the caller lowers the count. A row
-// that was written since is neither removed nor looked at again. The entries of
-// a row in indexes go with it: its change says what they are. gone, unless it is nil, is
-// called for each live row, user by user.
+// Evict is Trim for a table whose rows expire. It also removes each row whose last change is less
+// than below, and the index entries stored with that change. rows counts the live rows removed, by
+// which the caller lowers the count. gone, unless it is nil, is called for each of them, user by
+// user.
 func (t Table) Evict(
 	v *store.View, b *store.Batch, from Cursor, below clock.Seq, limit int,
 	gone func(user ident.UserID, pk []byte, rec row.Record),
@@ -58,9 +56,9 @@ type trim struct {
 	view    *store.View
 	batch   *store.Batch
 	below   clock.Seq
-	keep    clock.Seq // tombstones from here on stay
+	keep    clock.Seq // tombstones with at least this seq are kept
 	budget  int
-	evict   bool // live rows go too
+	evict   bool // also remove expired live rows
 	gone    func(ident.UserID, []byte, row.Record)
 	removed int
 	rows    int // live rows removed
@@ -77,7 +75,7 @@ func (s *trim) run(from Cursor) (next Cursor, done bool, err error) {
 	if from != nil {
 		lo = from
 	}
-	if from == nil && s.budget == 0 { // nil would be the end
+	if from == nil && s.budget == 0 { // purge used the budget; a nil cursor would mean done
 		return lo, false, nil
 	}
 	for s.budget > 0 && lo != nil {
@@ -92,9 +90,8 @@ func (s *trim) run(from Cursor) (next Cursor, done bool, err error) {
 	return lo, lo == nil, nil
 }
 
-// user trims the changes of the first user from lo on, and returns where to go
-// on: at the next user, or nil behind the last one, or at the change that was
-// one too many.
+// user trims the changes of the first user at or after lo. It returns the key at
+// which to continue, or nil after the last user.
 func (s *trim) user(lo, hi []byte) (next []byte, err error) {
 	it := s.view.Scan(s.table.Part, store.Range{Lo: lo, Hi: hi})
 	defer func() { err = errors.Join(err, it.Close()) }()
@@ -127,7 +124,7 @@ func (s *trim) remove(user ident.UserID, e Entry) error {
 	pk := bytes.Clone(e.PK)
 	key := row.ChangeKey(user, e.Seq)
 	if raw, found, known := s.batch.Lookup(part, key); s.evict && known && found {
-		staged, err := row.ParseChange(raw) // with entries that were added just now
+		staged, err := row.ParseChange(raw) // it has the index entries that Carry has staged
 		if err != nil {
 			return err
 		}
@@ -168,7 +165,7 @@ func (s *trim) remove(user ident.UserID, e Entry) error {
 	return nil
 }
 
-// purge removes tombstones from before keep whose history is gone.
+// purge removes the tombstones that an earlier Trim has kept, if they are below s.keep.
 func (s *trim) purge() (err error) {
 	lo, hi := row.TombstonesBelow(s.keep)
 	it := s.view.Scan(s.table.Part, store.Range{Lo: lo, Hi: hi})
@@ -179,14 +176,14 @@ func (s *trim) purge() (err error) {
 			return err
 		}
 		if _, found, known := s.batch.Lookup(s.table.Part, it.Key()); known && !found {
-			continue // gone by a piece before in the same batch
+			continue // an earlier Trim in the same batch has removed it
 		}
 		pk = bytes.Clone(pk)
 		rec, found, err := s.table.Present(s.view, s.batch, user, pk)
 		if err != nil {
 			return err
 		}
-		if found && rec.Deleted && rec.Seq == seq { // else it was inserted again
+		if found && rec.Deleted && rec.Seq == seq { // otherwise the row was inserted again
 			s.batch.Delete(s.table.Part, row.Key(user, pk))
 		}
 		s.batch.Delete(s.table.Part, bytes.Clone(it.Key()))
