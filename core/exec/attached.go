@@ -3,7 +3,6 @@ package exec
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -19,14 +18,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// NewFile is a file that is stored in the same command as the rows that refer to it. Its content is
-// there already.
+// NewFile is a file that is committed in the same command as the rows that refer to it. Its content
+// has already been uploaded.
 type NewFile struct {
 	ID  string
-	Sum string           // of the content
-	Who session.Identity // whose it becomes
-	// Plan returns the statement that writes its row, and what goes beside, as of now. again says
-	// that an earlier file of the command has the same content.
+	Sum string           // the content's checksum
+	Who session.Identity // the identity whose Owner gets the file
+	// Plan returns the statement that writes the file's row, and the other writes of the same command.
+	// again is true if an earlier file of the command has the same content.
 	Plan func(again bool) (row Query, beside []command.Write, err error)
 	// Release frees the content unless it has become a file. It may be nil.
 	Release func(context.Context)
@@ -34,14 +33,14 @@ type NewFile struct {
 	Committed func(context.Context) error
 }
 
-// Attached returns a file that came with a request of id's under a name of the server's, to be
-// stored with rows of t for who's owner.
+// Attached prepares an upload to be stored with rows of t. id has sent the request, attached is the
+// server's id of the upload, and who.Owner() gets the file.
 type Attached func(ctx context.Context, id session.Identity, attached string,
 	who session.Identity, t *ddl.Table) (*NewFile, error)
 
-// attach stores the contents of the files that the statement names by FILE('name'), and has their
-// ids stand there. Whose they are follows from the rows, so it is planned once before. restore puts
-// the text of the client back, and has err point into it.
+// attach stores the uploads that the statement names with FILE('name'), and replaces those
+// expressions in r.st with the files' ids. restore puts the client's text back, and converts the
+// position of an error to that text.
 func (r *run) attach(ctx context.Context, request *commit.Request) (
 	restore func(err error) error, err error,
 ) {
@@ -53,28 +52,29 @@ func (r *run) attach(ctx context.Context, request *commit.Request) (
 	}
 	for _, m := range marks {
 		if r.req.Attached[m.Name] == "" || r.x.Attached == nil {
-			return restore, notSent(m)
+			return restore, errNotAttached(m)
 		}
 	}
 	restore = func(err error) error {
 		r.st = sent
-		return unmark(err, marks)
+		return restorePosition(err, marks)
 	}
 	if r.files == nil {
 		if err := r.storeAttached(ctx, request, marks); err != nil {
 			return restore, err
 		}
 	}
-	r.st = r.marked(sent, marks)
+	r.st = r.withFileIDs(sent, marks)
 	return restore, nil
 }
 
-func notSent(m dialect.FileValue) error {
+func errNotAttached(m dialect.FileValue) error {
 	return fault.New(fault.FileNotFound, "file %.100q is not attached; send it with the "+
 		"statement, as the form part file:%[1]s", m.Name).At(0, m.Start+1)
 }
 
-// explainFiles says why FILE('name') is no value in a statement that failed for it.
+// explainFiles replaces the INVALID_SQL of a statement that uses FILE('name') in a
+// transaction, or without an upload, with an error that gives that reason.
 func (r *run) explainFiles(err error) error {
 	if !fault.Is(err, fault.InvalidSQL) {
 		return err
@@ -88,17 +88,17 @@ func (r *run) explainFiles(err error) error {
 			"statement on its own, or upload the files first and use their "+
 			"ids").At(0, marks[0].Start+1)
 	case len(r.req.Attached) == 0:
-		return notSent(marks[0])
+		return errNotAttached(marks[0])
 	}
 	return err
 }
 
-// marked returns the statement with ids in place of its files.
-func (r *run) marked(st *dialect.Statement, marks []dialect.FileValue) *dialect.Statement {
+// withFileIDs returns a copy of the statement in which each FILE('name') is that file's id.
+func (r *run) withFileIDs(st *dialect.Statement, marks []dialect.FileValue) *dialect.Statement {
 	var b strings.Builder
 	at := 0
 	for _, m := range marks {
-		id := anyID
+		id := placeholderID
 		if f := r.files[m.Name]; f != nil {
 			id = f.ID
 		}
@@ -110,11 +110,11 @@ func (r *run) marked(st *dialect.Statement, marks []dialect.FileValue) *dialect.
 	return &next
 }
 
-// anyID is as long as the ids of files, which are ULIDs.
-const anyID = "00000000000000000000000000"
+// placeholderID stands for a file that has no id yet. It is as long as real ids, which are ULIDs.
+const placeholderID = "00000000000000000000000000"
 
-// unmark has an error point into the text as it was sent.
-func unmark(err error, marks []dialect.FileValue) error {
+// restorePosition converts an error's position in the text of withFileIDs to the client's text.
+func restorePosition(err error, marks []dialect.FileValue) error {
 	e := fault.From(err)
 	if err == nil || e.Position == 0 {
 		return err
@@ -124,19 +124,20 @@ func unmark(err error, marks []dialect.FileValue) error {
 		if pos < m.Start {
 			break
 		}
-		pos = max(m.Start, pos-len(anyID)-len("''")+m.End-m.Start)
+		pos = max(m.Start, pos-len(placeholderID)-len("''")+m.End-m.Start)
 	}
 	return e.At(e.Statement, pos+1)
 }
 
-// storeAttached stores the contents for the owner of the rows that the statement writes; none where
-// it writes no row, or was answered before.
+// storeAttached stores the uploads and sets r.files. They belong to the owner of the written rows,
+// so it plans the statement once to find that owner. It stores nothing if no row is written, or if
+// an earlier copy of the request has been committed.
 func (r *run) storeAttached(
 	ctx context.Context, request *commit.Request, marks []dialect.FileValue,
 ) error {
 	sent := r.st
 	defer func() { r.st = sent }()
-	r.st = r.marked(sent, marks)
+	r.st = r.withFileIDs(sent, marks)
 	var first *writeset.Write
 	s, err := r.onState(ctx, func(s *reading.State) error {
 		if first = nil; request != nil {
@@ -162,10 +163,10 @@ func (r *run) storeAttached(
 	if first == nil {
 		return nil
 	}
-	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have taken the files
+	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have received the uploads
 		return err
 	}
-	asked, who := r.sender(), r.id
+	sender, who := r.sender(), r.id
 	if owner := first.User; owner != who.Owner() {
 		if g, ok := owner.Group(); ok {
 			who.Group = g
@@ -173,7 +174,7 @@ func (r *run) storeAttached(
 			return err
 		}
 	}
-	if err := r.x.Reader.Has(who.Owner()); err != nil { // the contents are stored with the shard
+	if err := r.x.Reader.Has(who.Owner()); err != nil { // contents are stored on the shard's nodes
 		return err
 	}
 	stored := make(map[string]*NewFile)
@@ -181,7 +182,7 @@ func (r *run) storeAttached(
 		if stored[m.Name] != nil {
 			continue
 		}
-		stored[m.Name], err = r.x.Attached(ctx, asked, r.req.Attached[m.Name], who, first.Table)
+		stored[m.Name], err = r.x.Attached(ctx, sender, r.req.Attached[m.Name], who, first.Table)
 		if err != nil {
 			releaseFiles(ctx, stored)
 			return err
@@ -213,7 +214,7 @@ func (r *run) filesCommitted(ctx context.Context) (err error) {
 	return err
 }
 
-// releaseFiles frees the contents that a statement has not stored.
+// releaseFiles frees the uploads that have not become files.
 func releaseFiles(ctx context.Context, files map[string]*NewFile) {
 	for _, f := range files {
 		if f != nil && f.Release != nil {
@@ -256,5 +257,5 @@ func (r *run) planFile(ctx context.Context, s *reading.State, f *NewFile, row Qu
 		return nil, err
 	}
 	r.validated.Merge(&one.validated)
-	return planned, errors.Join(planned.Rows.Close())
+	return planned, planned.Rows.Close()
 }

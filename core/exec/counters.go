@@ -13,7 +13,6 @@ import (
 // CALL. Other nested runs write only tables without a counter.
 type statementCounters run
 
-// Reserve implements result.Counters.
 func (r *statementCounters) Reserve(ctx context.Context, t *ddl.Table, owner ident.UserID, n uint64,
 ) (uint64, error) {
 	if t.Kind == ddl.TemporaryTable {
@@ -22,7 +21,6 @@ func (r *statementCounters) Reserve(ctx context.Context, t *ddl.Table, owner ide
 	return r.claims.Reserve(ctx, r.x.counters, r.transactionClaims(), t, owner, n)
 }
 
-// Observe implements result.Counters.
 func (r *statementCounters) Observe(t *ddl.Table, owner ident.UserID, value uint64) {
 	if t.Kind == ddl.TemporaryTable {
 		r.session.Temporary().Observe(t, value)
@@ -45,9 +43,9 @@ func (r *run) counters() *statementCounters {
 	return (*statementCounters)(r)
 }
 
-// settleClaims hands the statement's counter values to its transaction, or ends their claims. err
-// is nil if the statement got as far as its result.
-func (r *run) settleClaims(err error) {
+// finishClaims passes the AUTO_INCREMENT values that the statement has reserved to its open
+// transaction, or ends their reservation. err is nil if the statement has emitted a result.
+func (r *run) finishClaims(err error) {
 	if r.req.DryRun {
 		r.claims.LeaveNoGap()
 	}

@@ -6,11 +6,15 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // No model is called while a statement is planned, because it then holds a view, its turn among
@@ -20,9 +24,9 @@ import (
 // docs/adr/0093-named-models.md.
 
 const (
-	// maxEmbeddings bounds the different texts of one statement or CALL.
+	// maxEmbeddings bounds the number of distinct texts that one statement or CALL passes to EMBED.
 	maxEmbeddings = 64
-	// maxEmbedRounds bounds how often it starts again, which a CALL does for each step with EMBED.
+	// maxEmbedRounds bounds a statement's restarts. A CALL needs one for each step with EMBED.
 	maxEmbedRounds = 8
 )
 
@@ -30,21 +34,22 @@ var errLacksEmbedding = fault.New(fault.ModelUnavailable, "the value of EMBED is
 
 // embeddings holds the values of EMBED for one statement and those nested in it.
 type embeddings struct {
-	// values has the caller's, and in [1] those computed with the rights of a procedure's definer.
+	// values[0] was computed with the caller's rights, and values[1] with a procedure's definer's.
 	values [2]map[result.EmbeddingKey]value.Value
-	// missing is what the last execution lacked, or nil.
+	// missing lists the values that the last execution lacked, or is nil.
 	missing *missingEmbeddings
-	// users is nil until the statement waits for a model.
+	// users has the accounts as they were before the first model call, to detect a drop during it.
 	users dispatch.Users
 }
 
 type missingEmbeddings struct {
-	caller model.Caller // without the payer
+	caller model.Caller // Payer is set just before the model is called
 	keys   []result.EmbeddingKey
 	into   map[result.EmbeddingKey]value.Value
 }
 
-// mayEmbed reports whether statements of a kind have had no effect when an execution fails.
+// mayEmbed reports whether a kind of statement may use EMBED. That requires that a failed execution
+// has no effect, so that the statement can start again.
 func mayEmbed(k dialect.Kind) bool {
 	switch k {
 	case dialect.Select, dialect.Insert, dialect.Replace, dialect.Update, dialect.Delete,
@@ -54,7 +59,10 @@ func mayEmbed(k dialect.Kind) bool {
 	return false
 }
 
-// dispatchWithEmbeddings runs the statement, and calls the models that it needs.
+// dispatchWithEmbeddings runs the statement. If that fails with errLacksEmbedding,
+// it calls the models and runs the statement again, at most maxEmbedRounds times
+// and within the statement's timeout. That is safe because the error arises during
+// planning, before anything is proposed.
 func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error) {
 	for round := 0; ; round++ {
 		if r.embeddings != nil {
@@ -86,7 +94,7 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 				return err
 			}
 		}
-		fair.Pause(ctx) // waiting for a model is not running time
+		fair.Pause(ctx) // the wait for a model does not count as the user's CPU time
 		missing.caller.Payer = r.id
 		if err := missing.compute(ctx, r.x.Models); err != nil {
 			return err
@@ -94,7 +102,7 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 	}
 }
 
-// compute makes one request to each model.
+// compute gets the missing vectors, with one request for each model, and stores them in m.into.
 func (m *missingEmbeddings) compute(ctx context.Context, models *model.Service) error {
 	for keys := m.keys; len(keys) > 0; {
 		name, try, embed := keys[0].Model, keys[0].Try, models.Embed
@@ -119,7 +127,7 @@ func (m *missingEmbeddings) compute(ctx context.Context, models *model.Service) 
 	return nil
 }
 
-// embedder is a run as result.Embeddings.
+// embedder implements result.Embeddings for a run.
 type embedder run
 
 func (r *embedder) values() *map[result.EmbeddingKey]value.Value {
@@ -129,7 +137,6 @@ func (r *embedder) values() *map[result.EmbeddingKey]value.Value {
 	return &r.embeddings.values[0]
 }
 
-// Require implements result.Embeddings.
 func (r *embedder) Require(env *result.Env, keys []result.EmbeddingKey) error {
 	if (*run)(r).owners.jobTable != nil {
 		return fault.New(fault.Unsupported, "EMBED is not supported in a write to the rows of all "+
@@ -157,10 +164,27 @@ func (r *embedder) Require(env *result.Env, keys []result.EmbeddingKey) error {
 	return errLacksEmbedding
 }
 
-// Embedding implements result.Embeddings.
 func (r *embedder) Embedding(key result.EmbeddingKey) value.Value {
 	if v, ok := (*r.values())[key]; ok {
 		return v
 	}
 	return value.NullValue
+}
+
+// TryCommit commits the vectors of EMBED columns to one shard, which were planned on v. It waits
+// for no lock and no other writer: it returns false if a row is in use or has changed.
+func (x *Executor) TryCommit(ctx context.Context, v *store.View, writes *writeset.Set) (
+	bool, error,
+) {
+	locks := x.transactions.CommitWait(nil)
+	defer locks.End()
+	if !locks.Enter(writes) {
+		return false, nil
+	}
+	turn := x.Commits.Turn()
+	defer turn.End()
+	outcome, _, err := x.Commits.Write(ctx,
+		&commit.Statement{View: v, Planned: &result.Result{Writes: writes}, Turn: turn,
+			Origin: &row.Origin{Kind: row.ByFill}})
+	return err == nil && outcome == commit.Written, err
 }

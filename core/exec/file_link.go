@@ -11,10 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// linkSigner signs the links of FILE_URL for the identity of a run.
+// linkSigner implements result.FileLinks: it signs the links of FILE_URL for a run's identity.
 type linkSigner run
 
-// SignLink implements result.FileLinks.
 func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error) {
 	if err := s.checkGrant(env, &l); err != nil {
 		return "", err
@@ -24,17 +23,17 @@ func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error
 	}
 	if c := s.stepOf; c != nil && !c.procedure.Invoker {
 		link.Definer = c.procedure.By
-		if s.id.Caller == principal.Visitor { // who can't run the query of a download
+		if s.id.Caller == principal.Visitor { // a visitor can't run a download's query
 			link.Creator.Caller = c.procedure.By
 		}
-		if g := c.caller.id.Group; string(l.Owner) == string(g) { // the column _owner of ns.*.t
+		if g := c.caller.id.Group; string(l.Owner) == string(g) { // _owner of ns.*.t has the bare id
 			link.Owner = g.Owner()
 		}
 		own, err := s.belongsToCaller(env, link.Owner)
 		if err != nil {
 			return "", err
 		}
-		if own { // the definer's role would keep a group's file open after the caller has left
+		if own { // with the definer's role, the link would still work after leaving the group
 			link.Creator = c.caller.id
 			link.Creator.ExemptFromRules = true
 		}
@@ -53,10 +52,10 @@ func (s *linkSigner) checkGrant(env *result.Env, l *result.FileLink) error {
 		return err
 	}
 	if slices.Contains((*run)(s).owners.remoteGroups, l.Owner) {
-		// The role is on another node, so the download checks it.
+		// The caller's role in the group is on another node, so the download checks it.
 		return nil
 	}
-	rights := access.Rights{ID: s.id, Groups: groups{s.x.groups, env.View}}
+	rights := access.Rights{ID: s.id, Groups: groupsInView{s.x.groups, env.View}}
 	grantee, err := rights.Grantee(l.Owner)
 	if err != nil || grantee == "" {
 		return err
@@ -75,6 +74,6 @@ func (s *linkSigner) belongsToCaller(env *result.Env, owner ident.UserID) (bool,
 	case !ofGroup || caller.Acting() == "":
 		return false, nil
 	}
-	role, err := groups{s.x.groups, env.View}.Role(g, caller.Acting())
+	role, err := groupsInView{s.x.groups, env.View}.Role(g, caller.Acting())
 	return role != "", err
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// OwnerServices are what an Executor needs for the rows of other owners: profiles, ns.@members.t
-// and ns.*.t. The engine provides them.
+// OwnerServices are the dependencies of an Executor for reading and writing other owners' rows:
+// profiles, ns.@members.t and ns.*.t. The engine provides them.
 type OwnerServices struct {
 	Nodes   *remote.Nodes
 	Members *memberwatch.Watcher
@@ -33,15 +33,15 @@ type OwnerServices struct {
 	NoWayBackTo03 upgrade.NoWayBack
 }
 
-// ownerPlan is what planning has found out about the owners that a statement uses.
+// ownerPlan has the facts that planning collects about the owners whose rows a statement uses.
 type ownerPlan struct {
-	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
-	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
-	jobSource    bulk.Source    // of that job, if it inserts
-	jobNow       int64          // of that job in Unix microseconds, if it has AS OF
-	ownTable     *ddl.Table     // see noteOwnTable
-	dumpedTable  *ddl.Table     // likewise
-	groupTable   *ddl.Table     // see groupCheckingRights
+	remoteGroups []ident.UserID // the groups of ns.groups.t that are read from other nodes
+	jobTable     *ddl.Table     // the target of a write to ns.*.t, which runs as a job
+	jobSource    bulk.Source    // the table that such a job reads, if it inserts
+	jobNow       int64          // such a job's NOW() in Unix microseconds, if it has AS OF
+	ownTable     *ddl.Table     // a table of which a dba reads only their own rows
+	dumpedTable  *ddl.Table     // a table that mysqldump reads without naming an owner
+	groupTable   *ddl.Table     // a table of groups that is read without naming a group
 }
 
 // ServeOwners enables the table names that refer to other owners. Call it before the first
@@ -55,7 +55,7 @@ func (x *Executor) ServeOwners(s OwnerServices) {
 // rightsIn returns a caller's rights in a view, outside any statement.
 func (x *Executor) rightsIn(id session.Identity, v *store.View) *access.Rights {
 	return &access.Rights{ID: id, Catalog: x.Reader.Catalog.Snapshot(), Lookup: x.Accounts.Target,
-		Groups: groups{x.groups, v}}
+		Groups: groupsInView{x.groups, v}}
 }
 
 // requireOwners returns an error unless ServeOwners has been called.
@@ -66,17 +66,16 @@ func (x *Executor) requireOwners() error {
 	return nil
 }
 
-var _ result.Owners = joined{}
+var _ result.Owners = ownerResolver{}
 
-func (j joined) statement(env *result.Env, t *ddl.Table) gather.Statement {
+func (j ownerResolver) statement(env *result.Env, t *ddl.Table) gather.Statement {
 	return gather.Statement{Env: env, Rights: j.run.rights(j.state), Table: t, InView: j.state.InView,
 		State: j.state}
 }
 
-// OpenOwners implements result.Owners.
-func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set result.OwnerSet) (
-	result.OwnerSource, error,
-) {
+func (j ownerResolver) OpenOwners(
+	_ context.Context, env *result.Env, t *ddl.Table, set result.OwnerSet,
+) (result.OwnerSource, error) {
 	x, st := j.run.x, j.statement(env, t)
 	j.run.locks.NoteOtherOwners()
 	if err := j.recordMemberships(env, set); err != nil {
@@ -110,8 +109,9 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 	return x.gather.Members(st, env.Group)
 }
 
-// OpenPast is called by the query engine for each table with AS OF. all is nil except for ns.*.t.
-func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
+// OpenPast is called by the query engine for each table with AS OF. For ns.*.t, it makes the source
+// all read the rows as of that seq; for other names, all is nil.
+func (j ownerResolver) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
 	asOf clock.Seq,
 ) error {
 	r := j.run
@@ -129,12 +129,12 @@ func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerS
 }
 
 // isRemote reports whether ns.groups.t reads a group from another node.
-func (j joined) isRemote(g ident.GroupID) bool {
+func (j ownerResolver) isRemote(g ident.GroupID) bool {
 	x := j.run.x
 	return !j.state.InView(j.state.View.Layout().Of(g.Owner())) && x.requireOwners() == nil
 }
 
-func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
+func (j ownerResolver) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
 	if len(j.run.owners.remoteGroups) == 0 {
 		return nil, nil
 	}
@@ -144,10 +144,9 @@ func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error
 	return j.run.x.gather.Remote(st, result.JoinedGroups, j.run.owners.remoteGroups)
 }
 
-// OpenProfile implements result.Owners.
-func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, user ident.UserID) (
-	remote result.OwnerSource, ok bool, err error,
-) {
+func (j ownerResolver) OpenProfile(
+	ctx context.Context, env *result.Env, t *ddl.Table, user ident.UserID,
+) (remote result.OwnerSource, ok bool, err error) {
 	x, st := j.run.x, j.statement(env, t)
 	if needs, err := st.Rights.NeedsReaders(user); err != nil || !needs || x.gather == nil {
 		return nil, false, err
@@ -155,7 +154,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	j.run.locks.NoteOtherOwners()
 	// A live query runs where its rows are, so Env.Reads has to send it there.
 	shard := t.ShardIn(env.Layout(), user)
-	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
+	local := j.run.inboxGroup != nil || env.Reads == nil || j.state.InView(shard)
 	if local {
 		if err := env.ReadsOwner(t, user, false); err != nil {
 			return nil, false, err
@@ -179,8 +178,9 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	return remote, err == nil, err
 }
 
-// asReader ends a live query on another user's profile when that user is dropped.
-func (r *run) asReader(spec *live.Spec) {
+// requireProfileAccess sets spec.May so that a live query on another user's profile
+// ends when that user is dropped.
+func (r *run) requireProfileAccess(spec *live.Spec) {
 	if !r.readsProfile {
 		return
 	}
@@ -214,12 +214,12 @@ func (x *Executor) subscribeWithMembers(spec *live.Spec) (*live.Subscription, er
 	if err != nil {
 		return nil, err
 	}
-	spec.OnEnd = stop // which Subscribe's caller also calls after an error
+	spec.OnEnd = stop // after an error, the caller calls it
 	s, err := x.Hub.Subscribe(*spec)
 	if err != nil {
 		return nil, err
 	}
 	subscribed.Store(s)
-	s.MemberChanged("") // it may share a result that missed a change just now
+	s.MemberChanged("") // a result that it shares may have missed a change just now
 	return s, nil
 }

@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -30,7 +31,7 @@ import (
 // and does not queue for contested rows.
 //
 // In an open transaction the steps join that one, after a savepoint. Its state is old, so the
-// definition and grants are read from the present one, and again at COMMIT.
+// definition and grants are read from the current one, and again at COMMIT.
 //
 // The commit also validates what the steps of a definer's procedure have read.
 
@@ -43,7 +44,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 		return r.unknown(ctx, emit)
 	}
 	if r.req.Bind {
-		return r.mayBind() // which refuses it
+		return r.checkBindable() // always an error, since a CALL can't bind rows
 	}
 	ns, err := r.call().In(n.Namespace)
 	if err != nil {
@@ -58,7 +59,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	if n.ByName {
 		args[0].isObject = true
 	}
-	call := r.callAlone
+	call := r.callStandalone
 	if r.session.Tx != nil {
 		call = r.callInTransaction
 	}
@@ -69,8 +70,8 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	return emit(res)
 }
 
-// callAlone runs a CALL as its own transaction, as often as it takes.
-func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Result, error) {
+// callStandalone runs a CALL as its own transaction. It retries conflicts like writeInTurn.
+func (r *run) callStandalone(ctx context.Context, key string, args []argument) (*Result, error) {
 	request, err := r.request()
 	if err != nil {
 		return nil, err
@@ -82,12 +83,12 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 	if err := r.queueCall(ctx, key, turn); err != nil {
 		return nil, err
 	}
-	for left := tries; left >= 0; {
+	for left := maxReplans; left >= 0; {
 		res, err := r.tryCall(ctx, key, args, request, turn, wait)
-		if res != nil || err != nil {
+		if !errors.Is(err, errReplan) {
 			return res, err
 		}
-		waited, err := awaitRivals(ctx, turn, wait)
+		waited, err := awaitOtherWriters(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -96,11 +97,11 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 		}
 	}
 	return nil, fault.New(fault.TransactionConflict,
-		"the call conflicted with concurrent writes %d times in a row; run it again", tries+1)
+		"the call conflicted with concurrent writes %d times in a row; run it again", maxReplans+1)
 }
 
-// callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or
-// a group do, but a back end's own calls must not wait for each other, nor those of visitors.
+// callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or a
+// group do. A back end's own calls, and those of visitors, must not wait for each other.
 func (r *run) callsInOrder() bool {
 	return r.id.Caller != principal.Visitor && (r.id.Acting() != "" || r.id.Group != "")
 }
@@ -118,10 +119,10 @@ func (r *run) queueCall(ctx context.Context, key string, turn *commit.Turn) erro
 		return nil
 	}
 	fair.Pause(ctx)
-	return turn.WaitForOwner(ctx, r.id.Owner()) // tryCall reports err, unless this node was behind
+	return turn.WaitForOwner(ctx, r.id.Owner()) // tryCall reports an error of Get, if it persists
 }
 
-// tryCall makes one attempt. Without a result or an error, the call must be tried again.
+// tryCall makes one attempt of a CALL. It returns errReplan if another one is needed.
 func (r *run) tryCall(
 	ctx context.Context, key string, args []argument, request *commit.Request, turn *commit.Turn,
 	wait *transaction.CommitWait,
@@ -150,13 +151,13 @@ func (r *run) tryCall(
 	}
 	defer s.Release()
 	if first != nil {
-		return r.replyAgain(first)
+		return r.replyFromEarlier(first)
 	}
 	if err := r.routeToLocks(c.tx.Pending()); err != nil {
 		return nil, err
 	}
 	if !wait.Enter(c.tx.Pending()) {
-		return nil, nil
+		return nil, errReplan
 	}
 	defer wait.Leave()
 	if err := r.locks.Acquire(s, c.tx.Pending()); err != nil {
@@ -164,12 +165,12 @@ func (r *run) tryCall(
 	}
 	st := commit.Statement{View: s.View, Planned: planned, Owner: r.id.Owner(), Turn: turn}
 	if c.procedure.Writes {
-		st.Request, st.OwnReads = request, c.own
+		st.Request, st.OwnReads = request, c.ownReads
 		if err := r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads); err != nil {
 			return nil, err
 		}
 	}
-	fair.Pause(ctx) // waiting for the log is not running time
+	fair.Pause(ctx) // the wait for the log does not count as the user's CPU time
 	if err := c.addJointWrites(ctx); err != nil {
 		return nil, err
 	}
@@ -185,9 +186,11 @@ func (r *run) tryCall(
 		res.Seq = seqs
 		return res, nil
 	case outcome == commit.Outdated:
-		return nil, r.awaitSchema(ctx)
+		if _, err := r.awaitSchema(ctx); err != nil {
+			return nil, err
+		}
 	}
-	return nil, nil
+	return nil, errReplan
 }
 
 // onCallState is onState for a CALL. The state has the latest grants and the owner's shard.
@@ -200,12 +203,13 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 		st.Frozen = tx.Reads
 	}
 	if !r.x.Reader.Alone() && r.namesOwners(key) {
-		st.Text = "" // or each call would wait for the shards of all earlier calls' owners
+		st.Text = "" // don't cache the shards, or each call would wait for those of all earlier owners
 	}
-	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != "" // which is recorded there
-	acted := len(r.acted)
+	// A visitor needs a shard of its own only to record a request id.
+	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != ""
+	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
+		r.auditedUses, r.plannedOn, r.blockingLock = r.auditedUses[:audited], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}
@@ -220,7 +224,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	})
 }
 
-// namesOwners reports whether this node knows a procedure to name owners by a value.
+// namesOwners reports whether this node's copy of a procedure uses @user(value) or @group(value).
 func (r *run) namesOwners(key string) bool {
 	v := r.x.Env.DB.View()
 	defer v.Release()
@@ -247,7 +251,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 	var c *invocation
 	var planned *result.Result
 	s, err := r.onCallState(ctx, key, func(s *reading.State) (err error) {
-		if c != nil { // an earlier attempt
+		if c != nil { // discard the writes of an earlier attempt
 			tx.RollbackTo(savepoint)
 		}
 		if c, err = r.invoke(ctx, s, present, key, tx.Transaction); err == nil {
@@ -289,7 +293,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 func (r *run) keepReads(
 	ctx context.Context, s *reading.State, c *invocation, planned *result.Result,
 ) error {
-	// A MySQL transaction has read the newest state.
+	// A MySQL transaction has read the newest state, so it needs no check now.
 	if len(planned.Columns) > 0 && !c.procedure.Invoker && !r.session.Tx.IsLocking() {
 		if err := r.x.Commits.CheckReads(ctx, s.View, &c.reads); err != nil {
 			return err
@@ -298,14 +302,14 @@ func (r *run) keepReads(
 	if !c.procedure.Writes {
 		return nil
 	}
-	if c.own != nil {
-		c.reads.Merge(&c.own.Set)
+	if c.ownReads != nil {
+		c.reads.Merge(&c.ownReads.Set)
 	}
 	return r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads)
 }
 
-// invoke checks that the caller may call a procedure on the state s, with the definition and the
-// definer's account that definitions has.
+// invoke checks that the caller may call a procedure in the state s, and returns the invocation. It
+// reads the procedure and its definer's account from definitions, which may be newer than s.
 func (r *run) invoke(
 	ctx context.Context, s *reading.State, definitions *store.View, key string,
 	tx *commit.Transaction,
@@ -319,7 +323,7 @@ func (r *run) invoke(
 		return nil, err
 	}
 	r.process.Cost.Name = r.x.Board.Meter.Name("CALL " + p.FullName())
-	r.usage.RowsWritten = 0 // of an earlier attempt
+	r.usage.RowsWritten = 0 // reset the count of an earlier attempt
 	id, err := r.x.procedures.Authorize(definitions, p, r.id, member.Role)
 	if err != nil {
 		return nil, err
@@ -347,7 +351,7 @@ func (r *run) invoke(
 		}
 	}
 	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx,
-		own: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
+		ownReads: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
 }
 
 // callerInGroup returns the acting user's membership in the request's group. It is the zero value
@@ -357,7 +361,7 @@ func (r *run) callerInGroup(v *store.View) (m group.Member, err error) {
 	switch user := r.id.Acting(); {
 	case g == "":
 	case user == "":
-		found, err = groups{r.x.groups, v}.Exists(g)
+		found, err = groupsInView{r.x.groups, v}.Exists(g)
 	default:
 		m, err = r.x.groups.Member(v, g, user)
 		found = m.Role != ""
@@ -383,11 +387,11 @@ func (r *run) recheckCalls(ctx context.Context) error {
 	for call := range calls {
 		if err := r.recheckCall(v, call); err != nil {
 			ns, _, _ := strings.Cut(call.Key, ".")
-			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // the refusal may not last
-				return r.meet(lock)
+			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // a migration may restore it
+				return r.blockOn(lock)
 			}
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
-			if r.x.Reader.Doubts(refusal) { // doWithin repeats the COMMIT, which must fail likewise
+			if r.x.Reader.Doubts(refusal) { // a retry of the COMMIT must fail in the same way
 				r.session.End(refusal)
 			}
 			return refusal

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
@@ -18,10 +19,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -31,33 +34,33 @@ const maxRaised = 1000
 
 // invocation is one attempt of a CALL that the caller is allowed to make.
 type invocation struct {
-	caller    *run // pays for all memory
+	caller    *run // the run of the CALL, which is charged for the memory of all steps
 	procedure *procedure.Procedure
-	id        session.Identity // of the steps
+	id        session.Identity // the identity that the steps run with
 	member    ident.MemberRole // the caller's role in the group, if any
 	tx        *commit.Transaction
 
-	reads    readset.Set  // of the steps, if they have the definer's rights, and of policies
-	own      *readset.Own // of an invoker's steps; nil if they are not validated
+	reads    readset.Set  // validated at commit: the reads of policies and a definer's steps
+	ownReads *readset.Own // the reads of an invoker's steps; nil if they are not validated
 	inserted commit.LastInsert
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
-	owners   []namedOwner                      // for procedure.Owners
-	undo     labels.UndoReport                 // of all steps
+	owners   []namedOwner                      // the resolved procedure.Owners, by index
+	undo     labels.UndoReport                 // summed over all steps
 
-	readsHidden  bool  // see watchTables
-	writeRefusal error // of the current step if it writes a row; see OpenOwnerValue
+	readsHidden  bool  // a step has opened a table that the caller may not read
+	writeRefusal error // returned if the current step writes a row; see OpenOwnerValue
 }
 
 // adjust makes the environment of a step see the call's writes, and the caller as its user.
 func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
-	groups := c.caller.joined(s)
+	groups := c.caller.ownerResolver(s)
 	groups.step = step
 	env.User, env.Groups = c.caller.id.Acting(), groups
 	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
 	env.InsertID, env.InProcedure = 0, true
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
-	env.OwnReads = c.own
+	env.OwnReads = c.ownReads
 }
 
 // runSteps adds the writes of all steps to c.tx, and returns the result of the last one.
@@ -65,7 +68,7 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	last *result.Result, err error,
 ) {
 	p := c.procedure
-	c.caller.memory.Set(0) // of an earlier attempt
+	c.caller.memory.Set(0) // release the memory of an earlier attempt
 	if err := c.bindArgs(args); err != nil {
 		return nil, inContext(err, "procedure "+p.FullName())
 	}
@@ -105,8 +108,8 @@ func (c *invocation) raised(message value.Value) error {
 	return fault.New(fault.Raised, "%s", fault.Excerpt(message.Text(), maxRaised))
 }
 
-// inContext says where an error occurred. It drops the position, which points into a text that the
-// client did not send.
+// inContext prefixes an error's message with the place where it occurred. It drops the position,
+// which points into a text that the client did not send.
 func inContext(err error, where string) error {
 	if replica.IsElsewhere(err) {
 		return err
@@ -120,7 +123,7 @@ func inContext(err error, where string) error {
 type argument struct {
 	value.Value
 	fromJSON bool // it is a parameter of the request, where BYTES are base64
-	isObject bool // it is the only one, and has the arguments by name
+	isObject bool // it is the only argument: an object with the real ones by name
 }
 
 // evaluateArgs evaluates arguments with the caller's own rights, in the nested run n, which holds
@@ -141,7 +144,7 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 		planned, err = n.plan(ctx, s)
 		return err
 	})
-	if r.acted = n.acted; err != nil {
+	if r.auditedUses = n.auditedUses; err != nil {
 		return nil, inContext(err, "arguments")
 	}
 	defer s.Release()
@@ -185,7 +188,7 @@ func (c *invocation) bindArgs(args []argument) error {
 	if err != nil {
 		return err
 	}
-	args = slices.Clip(args) // another attempt may find other defaults
+	args = slices.Clip(args) // don't share the array: another attempt may find other defaults
 	for _, v := range defaults {
 		args = append(args, argument{Value: v})
 	}
@@ -223,12 +226,12 @@ func (c *invocation) runStep(
 	}
 	n := r.nested()
 	defer n.memory.Close()
-	n.id, n.st, n.stepOf, n.acted, n.usage = c.id, &step.Statement, c, nil, usage
+	n.id, n.st, n.stepOf, n.auditedUses, n.usage = c.id, &step.Statement, c, nil, usage
 	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	c.writeRefusal = nil
 	planned, err := n.plan(ctx, s)
-	c.noteActs(n.acted)
+	c.noteTableUses(n.auditedUses)
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +282,7 @@ func (c *invocation) values(step *procedure.Step) ([]value.Value, error) {
 		if !ok {
 			return nil, procedure.NoColumn(ref)
 		}
-		if list[i] = v; v.Kind() == value.Enum { // its position means nothing in another type
+		if list[i] = v; v.Kind() == value.Enum { // an ENUM's index means nothing in another type
 			list[i] = value.NewText(v.Text())
 		}
 	}
@@ -316,7 +319,7 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 	list [][]value.Value, err error,
 ) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
-	source := &timed{Rows: rows, ctx: ctx, run: r}
+	source := &statementRows{Rows: rows, ctx: ctx, run: r}
 	for {
 		row, err := source.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -332,16 +335,45 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 	}
 }
 
-// noteActs adds what a step did with the rows of others to the caller's audit entries. A member's
-// use of their own group is not among them.
-func (c *invocation) noteActs(acts []act) {
+// noteTableUses adds a step's uses of other owners' rows to the caller's audit entries. A member's
+// use of their own group is left out.
+func (c *invocation) noteTableUses(uses []tableUse) {
 	r := c.caller
-	for _, a := range acts {
+	for _, a := range uses {
 		if c.member != "" && a.user == r.id.Group.Owner() {
 			a.user = r.actingFor()
 		}
-		if a.user != "" && !slices.Contains(r.acted, a) {
-			r.acted = append(r.acted, a)
+		if a.user != "" && !slices.Contains(r.auditedUses, a) {
+			r.auditedUses = append(r.auditedUses, a)
 		}
 	}
+}
+
+// watchTables sets c.readsHidden when a step opens, with the definer's rights, a table that the
+// caller may not read. That table's values can reach the errors of this step and all later ones.
+func (c *invocation) watchTables(step *access.Rights) {
+	if c.procedure.Invoker {
+		return
+	}
+	caller, audit := *step, step.Seen
+	caller.ID, caller.Seen = c.caller.id, nil
+	step.Seen = func(t *ddl.Table, owner ident.UserID) {
+		if owner == access.EveryOwner {
+			c.readsHidden = c.readsHidden || caller.CheckOwners(t, result.AllOwners, false) != nil
+		} else {
+			c.readsHidden = c.readsHidden || caller.CheckTable(t, owner, false) != nil
+		}
+		if audit != nil {
+			audit(t, owner)
+		}
+	}
+}
+
+// concealValues removes the values from a step's error if the caller may not read them. RAISE is
+// the way for a procedure to give a reason.
+func (c *invocation) concealValues(err error) error {
+	if !c.readsHidden {
+		return err
+	}
+	return privacy.ConcealValues(err, "the procedure's tables")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -37,7 +38,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// run is one statement of a request being run.
+// run is the state of one statement of a request while it executes.
 type run struct {
 	x      *Executor
 	id     session.Identity
@@ -45,63 +46,61 @@ type run struct {
 	st     *dialect.Statement
 	number int
 
-	session *transaction.State // whose mutex is held
+	session *transaction.State // its mutex is held during the run
 
-	placedFor   ident.ShardID // see dispatch.Statement
-	forwardable bool          // likewise
+	placedFor   ident.ShardID // the shard for which the statement was sent to this node, or 0
+	forwardable bool          // the statement may still be sent to another node instead
 
-	assumed   bool // a write assumed something that was not true, so it must verify
-	overtaken bool // the last attempt of a write failed because its table was changed
-	localOnly bool // it can't use the shards of other nodes; see allowsRemote
+	mustVerify bool // a plan assumed wrongly that a key was new, so the next looks keys up
+	localOnly  bool // the statement may not use the shards of other nodes
 	// readsProfile is set during planning if a user's rows are read through the option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
 	opensTemporary bool
 	guess          guessState
-	filling        ident.TableID // the hidden table that the statement inserts into; see FillTable
+	fillingTable   ident.TableID // the hidden table that the statement inserts into; see FillTable
 
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
 
-	acted []act          // for other users
-	users dispatch.Users // as they were when a write began; nil for other statements
+	auditedUses []tableUse     // the tables that were used for other users
+	users       dispatch.Users // the accounts when a write began, to detect a drop; else nil
 
-	counts *result.WriteCounts // of the write that was done; nil before
-	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
+	counts *result.WriteCounts // of the completed write; nil before that
+	claims constraints.Claims  // reserved AUTO_INCREMENT values; see finishClaims
 
-	filled *Result // of the FillTable that the statement has called, or nil
+	fillResult *Result // the result of the statement's FillTable, or nil
 
-	told     *statement.Answer // see statement.Call.Once
-	warnings *[]string         // see statement.Call.Warnings
+	unrecordedAnswer *statement.Answer // such as a new secret; see statement.Call.Once
+	warnings         *[]string         // added to the statement's result; may be nil
 
-	process *activity.Process // of the Board; nil for what is none of its own
+	process *activity.Process // the statement's entry on the Board; nil if it is not listed
 	usage   *cost.Usage       // nil if the run is not measured
 
-	files        map[string]*NewFile // that the statement stores, by the names in it
-	earlierFiles *commit.Answer      // of an earlier copy of the request, if that stored files
+	files        map[string]*NewFile // the uploads to commit, by their names in FILE('name')
+	earlierFiles *commit.Answer      // the answer to an earlier copy that stored files, or nil
 
-	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
-	// in that query itself; nil elsewhere.
-	of *ident.GroupID
+	// inboxGroup points to Subscription.Of while a live query is compiled, and is nil otherwise.
+	inboxGroup *ident.GroupID
 
-	part *predicate.Part // of a live query's result to compute; nil elsewhere
+	part *predicate.Part // the part of a live query's result to compute; nil elsewhere
 	// overlay has the past rows that a resuming live query reads in place of the stored ones.
 	overlay *writeset.Set
 
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
-	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
+	system *suppliedRows // if not nil, replaces the rows of the query's system table
 
 	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
 
-	plannedOn *catalog.Snapshot   // of the last attempt, or nil
-	metLock   *migrationlock.Lock // that has refused the last attempt, or nil
+	plannedOn    *catalog.Snapshot   // the catalogue of the last attempt, or nil
+	blockingLock *migrationlock.Lock // the lock that blocked the last attempt, or nil
 
 	embeddings *embeddings // shared with nested runs; nil refuses EMBED
 
 	// These are set while the statement is planned.
 	owners    ownerPlan
-	validated readset.Set // see result.Env.Validated
-	own       readset.Own // see result.Env.OwnReads
+	validated readset.Set // reads that the commit validates, such as those of policies
+	ownReads  readset.Own // the statement's own reads; see resetOwnReads
 }
 
 // rest returns the statements of the request that follow this one.
@@ -112,14 +111,15 @@ func (r *run) rest() []dialect.Statement { return r.req.After(r.number) }
 func (r *run) nested() *run {
 	n := &run{
 		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session,
-		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
-		forwardable: r.forwardable, embeddings: r.embeddings, usage: r.usage,
+		mustVerify: r.mustVerify, auditedUses: r.auditedUses, unrecordedAnswer: r.unrecordedAnswer,
+		process: r.process, files: r.files, inboxGroup: r.inboxGroup, forwardable: r.forwardable,
+		embeddings: r.embeddings, usage: r.usage,
 	}
 	n.memory.Open(r.x.Memory, payerOf(r.id))
 	return n
 }
 
-// runStatement is dispatch.Manager.RunStatement.
+// runStatement implements dispatch.Manager.RunStatement. It is the entry point of every statement.
 func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink dispatch.Sink,
 ) error {
 	both := new(struct { // one allocation
@@ -133,13 +133,13 @@ func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink
 	if x.Models != nil && mayEmbed(st.Parsed.Kind) {
 		both.run.embeddings = &both.embeddings
 	}
-	if err := both.run.do(ctx, sink); err != nil {
+	if err := both.run.execute(ctx, sink); err != nil {
 		return both.run.nameTimeout(ctx, err)
 	}
 	return nil
 }
 
-func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
+func (r *run) execute(ctx context.Context, sink dispatch.Sink) (err error) {
 	began := time.Now()
 	r.deadline.Init(ctx, began.Add(r.timeout()))
 	defer r.deadline.Cancel()
@@ -148,16 +148,17 @@ func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
 		ctx = job.WithDepth(ctx, r.req.Depth)
 	}
 	defer r.memory.Close()
-	defer r.claims.End(true) // after a panic
+	defer r.claims.End(true) // needed only after a panic; see finishClaims
 	r.enter(began)
-	err = errPanic // unless the statement ends
+	err = errPanic // the deferred function sees this only after a panic
 	defer func() { r.leave(err) }()
-	return r.ended(ctx, r.doWithin(ctx, sink))
+	return r.explainKill(ctx, r.doWithin(ctx, sink))
 }
 
-// ended returns what the client is told of an error. That of a statement which was killed says so,
-// unless it says more: what a log has taken is waited for, so that nothing was written.
-func (r *run) ended(ctx context.Context, err error) error {
+// explainKill replaces the cancellation error of a killed statement with errKilled, and keeps more
+// specific errors. A command that the log has accepted is awaited despite KILL, so errKilled
+// implies that nothing was written.
+func (r *run) explainKill(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || !r.process.Killed() {
 		return err
 	}
@@ -170,9 +171,15 @@ func (r *run) ended(ctx context.Context, err error) error {
 
 var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KILL QUERY")
 
-// doWithin runs the statement in the time that ctx gives.
+// doWithin runs the statement until the deadline of ctx, and then records its
+// failure and its audit entries.
+//
+// It retries a statement that a migration's lock has blocked, until lockDeadline
+// (at most 10 seconds). runWithCatchUp adds the retries for a node that is behind.
+// Both are safe because they follow only a refusal, which has changed nothing, and
+// stop once a result has been emitted.
 func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
-	asked, told, tx := r.id, false, r.session.Tx
+	original, emitted, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
 		if r.st.Warnings != nil {
@@ -181,88 +188,99 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
-		// A definition runs later.
+		// The query in a definition runs later, perhaps with a group, so it gets no warning.
 		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
 		}
-		told = true
+		emitted = true
 		return sink((*dispatch.Result)(res))
 	}
-	ran, err := r.attempt(ctx, emit, &told)
-	for until := (time.Time{}); err != nil && !told && ctx.Err() == nil; {
-		lock := r.lockBehind(err)
+	auditable, err := r.runWithCatchUp(ctx, emit, &emitted)
+	for until := (time.Time{}); err != nil && !emitted && ctx.Err() == nil; {
+		lock := r.lockCausing(err)
 		if lock == nil {
 			break
 		}
 		if until.IsZero() {
 			until = lockDeadline(ctx)
 		}
-		if err = r.waitOut(ctx, lock, until, tx != nil); err != nil {
+		if err = r.waitForMigration(ctx, lock, until, tx != nil); err != nil {
 			break
 		}
-		r.id, r.plannedOn, r.metLock = asked, nil, nil
-		ran, err = r.attempt(ctx, emit, &told)
+		r.id, r.plannedOn, r.blockingLock = original, nil, nil
+		auditable, err = r.runWithCatchUp(ctx, emit, &emitted)
 	}
-	if told {
-		if r.settleClaims(nil); err != nil && r.number > 1 { // another node would send a second result
+	if emitted {
+		// Don't forward the rest of the request: another node would send this result again.
+		if r.finishClaims(nil); err != nil && r.number > 1 {
 			err = reading.Apart(err)
 		}
 	} else {
-		r.settleClaims(err)
+		r.finishClaims(err)
 	}
 	if r.files != nil {
 		releaseFiles(ctx, r.files)
 	}
-	if err != nil && !told && !replica.IsElsewhere(err) && ctx.Err() == nil && r.concludes(err) {
-		err = r.conclude(ctx, emit, err)
+	if err != nil && !emitted && !replica.IsElsewhere(err) && ctx.Err() == nil &&
+		r.mustRecordFailure(err) {
+		err = r.recordFailure(ctx, emit, err)
 	}
-	if !ran || replica.IsElsewhere(err) {
+	if !auditable || replica.IsElsewhere(err) {
 		return err
 	}
-	if kept := r.audit(ctx, r.class(), err); err == nil {
-		err = kept
+	if auditErr := r.audit(ctx, r.class(), err); err == nil {
+		err = auditErr
 	}
 	return err
 }
 
-// attempt runs the statement, and again if it has failed because this node was behind, or a table
-// of files was missing. emit sets told.
-func (r *run) attempt(ctx context.Context, emit Sink, told *bool) (ran bool, err error) {
-	asked, tx := r.id, r.session.Tx
-	ran, err = r.once(ctx, emit)
+// runWithCatchUp calls runOnce, and again after each of these refusals:
+//
+//   - a split has moved the rows (at most maxMoves times, and not in a
+//     transaction);
+//   - this node's catalogue or accounts may be outdated (once);
+//   - a table of files had to be created first (once).
+//
+// emit sets *emitted, which ends the retries.
+func (r *run) runWithCatchUp(ctx context.Context, emit Sink, emitted *bool) (
+	auditable bool, err error,
+) {
+	original, tx := r.id, r.session.Tx
+	auditable, err = r.runOnce(ctx, emit)
 	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
-	for tries := 0; !*told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
+	for tries := 0; !*emitted && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
 		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
 			break
 		}
-		r.id = asked
-		ran, err = r.once(ctx, emit)
+		r.id = original
+		auditable, err = r.runOnce(ctx, emit)
 	}
-	if !*told && r.x.Reader.Doubts(err) && !endedTransaction {
+	if !*emitted && r.x.Reader.Doubts(err) && !endedTransaction {
 		if err = r.x.Reader.CatchUp(ctx); err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+			r.id = original
+			auditable, err = r.runOnce(ctx, emit)
 		}
 	}
-	if !*told && err != nil && !r.id.ReadOnly {
+	if !*emitted && err != nil && !r.id.ReadOnly {
 		var made bool
-		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
-			r.id = asked
-			ran, err = r.once(ctx, emit)
+		if made, err = r.x.createFilesTable(ctx, r.st.Kind, err); made && err == nil {
+			r.id = original
+			auditable, err = r.runOnce(ctx, emit)
 		}
 	}
-	return ran, err
+	return auditable, err
 }
 
 // maxMoves bounds how often a statement runs again because a split has moved its rows.
 const maxMoves = 8
 
-// once runs the statement. ran is false when it was refused before.
-func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
-	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
+// runOnce checks that the caller may run the statement, and runs it. auditable is
+// false for the early refusals that the audit log does not record.
+func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error) {
+	if r.id, err = r.x.identityFor(ctx, r.id, r.st); err != nil {
 		return false, err
 	}
-	r.memory.Close() // of an earlier attempt
+	r.memory.Close() // release the memory of an earlier attempt
 	r.memory.Open(r.x.Memory, payerOf(r.id))
 	if err := r.session.Check(r.id); err != nil {
 		return false, err
@@ -274,7 +292,7 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 		}
 	}
 	if r.req.Hosted != nil && (r.st.Kind == dialect.Commit || r.st.Kind == dialect.Rollback) {
-		return true, r.dispatchHosted(ctx, emit) // whoever began a transaction may end it
+		return true, r.dispatchHosted(ctx, emit) // a session may always end its own transaction
 	}
 	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
 		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
@@ -294,20 +312,20 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	if class == dialect.Write && r.users == nil {
 		id := r.id
 		if id.Role == ident.RoleSystem && r.st.Kind == dialect.Insert {
-			id.As = id.User() // the server cleans up after dropped users, but imports nothing for them
+			id.As = id.User() // check this user too, so that no import writes for a dropped one
 		}
 		if r.users, err = dispatch.NoteUsers(r.x.Accounts, id); err != nil {
 			return false, err
 		}
 	}
-	if r.req.Label != "" && class != dialect.Write { // which includes changes of temporary tables
+	if r.req.Label != "" && class != dialect.Write { // changes of temporary tables count as writes
 		return true, r.dispatchLabelled(ctx, emit)
 	}
 	return true, r.dispatchWithEmbeddings(ctx, emit)
 }
 
-// named returns who runs a statement: EXECUTE may name a user and a group.
-func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.Statement) (
+// identityFor returns id with the user of EXECUTE AS and the group of EXECUTE IN GROUP, if any.
+func (x *Executor) identityFor(ctx context.Context, id session.Identity, st *dialect.Statement) (
 	session.Identity, error,
 ) {
 	if st.Group != "" {
@@ -320,7 +338,7 @@ func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.S
 }
 
 func (r *run) dispatch(ctx context.Context, emit Sink) error {
-	s := r.x.row(r.st)
+	s := r.x.infoOf(r.st)
 	if s.Temporary != nil && r.seesTemporary() {
 		return r.changeTemporary(ctx, emit)
 	}
@@ -336,7 +354,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 		}
 	}
 	if s.Change != nil {
-		return r.change(ctx, emit, func(ctx context.Context) (string, error) {
+		return r.runChange(ctx, emit, func(ctx context.Context) (string, error) {
 			c := r.call()
 			if err := c.MayRun(&s.Row); err != nil {
 				return "", err
@@ -345,7 +363,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 				return "", err
 			}
 			message, err := s.Change(ctx, c)
-			r.told, r.warnings = c.Once, c.Warnings
+			r.unrecordedAnswer, r.warnings = c.Once, c.Warnings
 			return message, err
 		})
 	}
@@ -359,31 +377,32 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	if s.own != nil {
-		return s.own(r, ctx, emit)
+	if s.handler != nil {
+		return s.handler(r, ctx, emit)
 	}
 	a, err := s.Run(ctx, r.call())
 	if err != nil {
 		return err
 	}
-	return r.answer(emit, a)
+	return r.emitAnswer(emit, a)
 }
 
-// env is what package sql sees of the run, on a state that the caller keeps.
+// env returns the environment in which the query engine runs the statement on s.
+// The caller must not release s while the environment is in use.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
 		env      result.Env
 		rights   groupCheckingRights
-		groups   joined
+		groups   ownerResolver
 		roles    cachedGroups
 		embedder result.Embeddings
-	}{env: r.x.Env, groups: r.joined(s)}
-	all.roles.groups = all.groups.groups
+	}{env: r.x.Env, groups: r.ownerResolver(s)}
+	all.roles.groupsInView = all.groups.groupsInView
 	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
 	env, rights := &all.env, &all.rights.Rights
 	env.Catalog, env.View, env.Reads, env.Replica = s.Catalog, s.View, s.Reads(), s
-	if r.filling != 0 {
-		env.Catalog = s.Catalog.WithUnfinished(r.filling)
+	if r.fillingTable != 0 {
+		env.Catalog = s.Catalog.WithUnfinished(r.fillingTable)
 	}
 	env.Cold = remoteshard.Cold(s.View, env.Cold)
 	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
@@ -395,7 +414,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
-	env.Verify = r.assumed || r.x.PlanAll
+	env.Verify = r.mustVerify || r.x.PlanAll
 	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth { // an erasure must not fail
 		env.MaxKeyBytes = r.x.limits.KeyBytes
 	}
@@ -423,7 +442,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	if r.seesTemporary() {
 		env.Catalog, env.TemporaryRows = rights.Catalog, r.temporaryRows
 	}
-	env.OwnReads = r.resetOwnReads(&r.own)
+	env.OwnReads = r.resetOwnReads(&r.ownReads)
 	if r.locks != nil {
 		r.locks.Adjust(env, rights)
 	}
@@ -435,7 +454,7 @@ func (r *run) env(s *reading.State) *result.Env {
 }
 
 func (r *run) rights(s *reading.State) *access.Rights {
-	return new(r.rightsWith(s, &cachedGroups{groups: groups{r.x.groups, s.View}}))
+	return new(r.rightsWith(s, &cachedGroups{groupsInView: groupsInView{r.x.groups, s.View}}))
 }
 
 func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
@@ -446,18 +465,14 @@ func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 	if r.seesTemporary() {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}
-	if r.id.Role != ident.RoleUser { // who can act for nobody
-		rights.Seen = r.seen
+	if r.id.Role != ident.RoleUser { // that role can't act for others, so it is not audited
+		rights.Seen = r.noteTableUse
 	}
 	return rights
 }
 
 func (r *run) read(ctx context.Context, emit Sink) error {
-	var res *result.Result
-	s, err := r.onState(ctx, func(s *reading.State) (err error) {
-		res, err = r.plan(ctx, s)
-		return err
-	})
+	s, res, err := r.planOnState(ctx)
 	if err != nil {
 		return err
 	}
@@ -479,7 +494,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	}
 	out := &Result{Columns: res.Columns, InsertID: res.Counts.InsertID,
 		Generated: res.Counts.Generated}
-	out.Rows = &timed{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
+	out.Rows = &statementRows{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
 	if r.owners.ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
 	}
@@ -490,22 +505,22 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	return cmp.Or(r.session.ChargeLocks(), err)
 }
 
-// timed are rows that are read under the time of their statement, which ends
-// no later than the request that the caller of Next has.
-type timed struct {
+// statementRows wraps a query's rows to apply the statement's timeout, KILL QUERY
+// and memory limit. Next ignores its own context, because the statement's ends no
+// later than the request's.
+type statementRows struct {
 	result.Rows
 	ctx     context.Context
 	run     *run
-	charged int64 // bytes, for the largest row so far
+	charged int64 // the bytes charged for the largest row so far
 
-	warnings *[]string // of the query; nil to drop them
+	warnings *[]string // the query's growing list of warnings; nil to drop them
 	out      *Result   // gets the warnings as they arise
-	copied   int       // the number that it has got
+	copied   int       // the number of warnings already copied to out
 }
 
-// Next implements result.Rows.
-func (t *timed) Next(context.Context) ([]value.Value, error) {
-	if t.run.process.Killed() { // rows that are there already don't look at their time
+func (t *statementRows) Next(context.Context) ([]value.Value, error) {
+	if t.run.process.Killed() { // rows that are already in memory don't check the context
 		return nil, errKilled
 	}
 	row, err := t.Rows.Next(t.ctx)
@@ -533,23 +548,22 @@ func (r *run) allowsRemote() bool {
 // isForwardable reports whether the statement can still be sent to another node instead.
 func (r *run) isForwardable() bool { return r.forwardable && r.session.Tx == nil }
 
-// staleness is how old what the statement reads may be.
+// staleness returns how outdated the rows that the statement reads may be.
 func (r *run) staleness() time.Duration {
 	if c := r.st.Kind.Info().Class; c != dialect.Read && c != dialect.Session {
-		return 0 // what is written depends on it
+		return 0 // a write must be computed from current rows
 	}
 	return r.session.Staleness
 }
 
-// onState has plan read a state that has all that was answered before, and returns it; the
-// caller releases it. plan may be called several times: what it has done before counts for
-// nothing.
+// onState calls plan with a state that includes all acknowledged writes, and returns the state,
+// which the caller releases. plan may be called several times; see reading.Reader.Read.
 func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	*reading.State, error,
 ) {
 	st := reading.Statement{
 		Owner: r.id.Owner(), Namespace: r.req.Namespace, Text: r.st.Text, Age: r.staleness(),
-		RequestID: r.req.RequestID, Inserts: r.x.row(r.st).inserts || r.guess != noGuess,
+		RequestID: r.req.RequestID, Inserts: r.x.infoOf(r.st).inserts || r.guess != noGuess,
 	}
 	st.AllowRemote, st.Forwardable = r.allowsRemote(), r.isForwardable()
 	if tx := r.session.Tx; tx != nil {
@@ -557,9 +571,9 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 			st.Frozen, st.Inserts = r.locks.Snapshot(), false
 		}
 	}
-	acted := len(r.acted)
+	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
-		r.acted, r.plannedOn, r.metLock = r.acted[:acted], s.Catalog, nil
+		r.auditedUses, r.plannedOn, r.blockingLock = r.auditedUses[:audited], s.Catalog, nil
 		if err := r.users.Check(r.x.Accounts, r.st.Kind); err != nil {
 			return err
 		}
@@ -567,9 +581,26 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	})
 }
 
-// plan has the query engine run the statement on s. The caller keeps s.
+// planOnState runs plan within onState. The caller releases the state and closes the rows.
+func (r *run) planOnState(ctx context.Context) (s *reading.State, res *result.Result, err error) {
+	s, err = r.onState(ctx, func(s *reading.State) (err error) {
+		res, err = r.plan(ctx, s)
+		return err
+	})
+	return s, res, err
+}
+
+// plan runs the query engine on s, which the caller still owns. For a write, the
+// result has the planned changes, and nothing is stored yet.
+//
+// If a table was dropped or replaced during planning, the engine fails with
+// TRANSACTION_CONFLICT. On a standalone server, plan then retries once, without
+// waiting, with the current catalogue. That is safe because planning proposes
+// nothing, and the first result is discarded. In a cluster it returns that error,
+// or reading.ErrAgain for a shard without a barrier, and Reader.Read retries.
+// core/route/write.go describes the retries around this one.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
-	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // an earlier plan is gone
+	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // frees an earlier plan's memory
 		return nil, err
 	}
 	if err := s.Parse(); err != nil {
@@ -580,7 +611,7 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	}
 	r.validated = readset.Set{}
 	res, err := r.x.SQL.Run(ctx, r.st, r.env(s))
-	if fault.Is(err, fault.TransactionConflict) { // a table went meanwhile
+	if fault.Is(err, fault.TransactionConflict) { // a table was dropped or replaced during planning
 		switch renewed, failed := s.Renew(); {
 		case failed != nil:
 			return nil, failed
@@ -601,4 +632,29 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 		r.usage.RowsWritten, r.usage.RowsReturned = int64(res.Writes.Len()), returnedRows(res)
 	}
 	return res, err
+}
+
+// timeout returns the time that the statement may take.
+func (r *run) timeout() time.Duration {
+	if f := r.x.infoOf(r.st).Timeout; f != nil {
+		if t := f(r.st.Node); t > 0 {
+			return t
+		}
+	}
+	return r.x.limits.StatementTimeout
+}
+
+// nameTimeout adds the setting's name to the error of a statement that exceeded
+// limits.statement_timeout. ctx is the request's context, whose own deadline does not count.
+func (r *run) nameTimeout(ctx context.Context, err error) error {
+	limit := r.x.limits.StatementTimeout
+	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || r.timeout() != limit {
+		return err
+	}
+	e := *fault.From(err)
+	if e.Code != fault.StatementTimeout {
+		return err
+	}
+	e.Message += fmt.Sprintf(" (limits.statement_timeout is %s)", limit)
+	return &e
 }

@@ -2,16 +2,12 @@ package exec
 
 import (
 	"context"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
-	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
-	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 func (r *run) rollback(ctx context.Context, emit Sink) error {
@@ -47,17 +43,15 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	return emit(&Result{Message: "transaction begun"})
 }
 
-// recallCommit looks whether the transaction that begins here was committed by an earlier copy
-// of the request, and has it answer the same then.
+// recallCommit checks whether an earlier copy of the request has committed the transaction that
+// begins here. If so, its statements return the recorded results and write nothing.
 func (r *run) recallCommit() error {
-	at := slices.IndexFunc(r.rest(), func(st dialect.Statement) bool {
-		return st.Kind == dialect.Commit
-	})
-	if at < 0 || r.req.RequestID == "" {
+	request := r.nextCommitRequest()
+	if request == nil {
 		return nil
 	}
 	tx := r.session.Tx
-	first, err := r.x.Commits.Recall(tx.Reads.View, r.commitRequest(r.number+at+1))
+	first, err := r.x.Commits.Recall(tx.Reads.View, request)
 	if first == nil || err != nil {
 		return err
 	}
@@ -73,8 +67,8 @@ func (r *run) savepoint(_ context.Context, emit Sink) error {
 	return emit(&Result{Message: message})
 }
 
-// writeInside runs a write within the transaction: its rows join the set.
-func (r *run) writeInside(ctx context.Context, emit Sink) error {
+// writeInTransaction plans a write and adds it to the open transaction's pending writes.
+func (r *run) writeInTransaction(ctx context.Context, emit Sink) error {
 	tx := r.session.Tx
 	if a, repeats, err := tx.Again(); repeats {
 		if err != nil {
@@ -82,11 +76,7 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 		}
 		return emit(r.reply(a))
 	}
-	var planned *result.Result
-	s, err := r.onState(ctx, func(s *reading.State) (err error) {
-		planned, err = r.plan(ctx, s)
-		return err
-	})
+	s, planned, err := r.planOnState(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,12 +119,12 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	return emit(r.reply(a))
 }
 
-const committed = "transaction committed"
+const committedMessage = "transaction committed"
 
 func (r *run) commit(ctx context.Context, emit Sink) error {
 	tx := r.session.Tx
 	if tx == nil {
-		return r.commitAgain(ctx, emit)
+		return r.repeatCommit(ctx, emit)
 	}
 	defer r.session.End(nil)
 	wait := r.x.transactions.CommitWait(r.locks)
@@ -148,7 +138,7 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 		return err
 	}
 	seqs, err := r.x.Commits.Commit(ctx, tx.Reads.View, tx.Transaction, r.commitRequest(r.number))
-	wait.End() // before a slow client gets its answer
+	wait.End() // now, so that a slow client does not hold the locks
 	if tx.Claims.End(mayBeCommitted(err)); err != nil {
 		return err
 	}
@@ -158,12 +148,12 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	return emit(&Result{Message: committed, Seq: seqs})
+	return emit(&Result{Message: committedMessage, Seq: seqs})
 }
 
-// commitAgain answers a COMMIT outside of a transaction: one that is repeated
-// because its first answer was lost is answered like that.
-func (r *run) commitAgain(ctx context.Context, emit Sink) error {
+// repeatCommit handles a COMMIT outside a transaction. If it repeats one whose
+// answer was lost, it emits the recorded result. Otherwise it fails.
+func (r *run) repeatCommit(ctx context.Context, emit Sink) error {
 	if request := r.commitRequest(r.number); request != nil {
 		state, err := r.x.Reader.Freeze(ctx, r.id)
 		if err != nil {
@@ -175,7 +165,7 @@ func (r *run) commitAgain(ctx context.Context, emit Sink) error {
 			return err
 		}
 		if first != nil {
-			return emit(&Result{Message: committed, Seq: first.Seq()})
+			return emit(&Result{Message: committedMessage, Seq: first.Seq()})
 		}
 	}
 	return transaction.ErrNotOpen

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -14,18 +15,16 @@ import (
 
 // Cold reads rows out of segments. It is safe for concurrent use.
 type Cold interface {
-	// Fetch makes records of a user's rows whole, which are cold as of v and have
-	// their Seq. After an error some of them may be whole. columns are those that
-	// are needed, nil for all: the others may be NULL, and the record is not Thawed
-	// then.
+	// Fetch loads the payloads of a user's records, which are cold in v and have their
+	// Seq. After an error, some may be loaded. columns lists the needed columns, or is
+	// nil for all; others may be NULL, and the record is then not Thawed.
 	Fetch(ctx context.Context, v *store.View, p store.Partition, u ident.UserID,
 		columns []ident.ColumnID, recs []*row.Record) error
-	// Scan begins a long read of rows that are cold as of v, which the caller holds
-	// until it is closed. It is nil where rows are better fetched, or can't be
-	// scanned.
+	// Scan begins a long read of rows that are cold in v. The caller holds v until it
+	// closes the Scan. The result is nil if Fetch is cheaper or a scan is impossible.
 	Scan(ctx context.Context, v *store.View, w Wanted) (Scan, error)
-	// Outlook tells what a read would meet; it reads no rows. Passed says how many
-	// a read may go through.
+	// Outlook estimates which segments a read would use, and reads no rows. Here,
+	// w.Passed is the most rows that the read may visit.
 	Outlook(ctx context.Context, v *store.View, w Wanted) (Outlook, error)
 }
 
@@ -43,16 +42,16 @@ type Owner struct {
 	User ident.UserID
 }
 
-// noteRead records the use of a row that was looked up, or at which a short walk ended. A long walk
-// does not count: it costs no more when its rows are cold, and backups make one every night.
+// noteRead records the use of a row that was looked up, or at which a short iteration ended. A long
+// one does not count: it costs no more when its rows are cold, and backups make one every night.
 func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
 	if c, ok := t.Cold.(rowuse.Source); ok {
 		c.RowUse().Record(t.Part.Name, u, seq)
 	}
 }
 
-// thaw returns a cold record whole.
-func (t Table) thaw(
+// fetchPayload returns a cold record with its payload.
+func (t Table) fetchPayload(
 	ctx context.Context, v *store.View, u ident.UserID, rec row.Record,
 ) (row.Record, error) {
 	if t.Cold == nil {
@@ -63,66 +62,66 @@ func (t Table) thaw(
 	return rec, err
 }
 
-// The first row that is cold makes a walk look ahead: the next rows are read at
-// once, and those among them that are cold fetched together. How many they are
-// grows with the walk, so that who wants few rows has few fetched.
+// At a cold row, an iterator reads a window of rows ahead, and fetches the cold
+// ones together. The window starts small and doubles, so that a short read fetches
+// few rows.
 const (
-	firstLook = 16
-	mostLook  = 4096
-	longLook  = 256     // from here on other columns than are needed are left out
-	lookBytes = 4 << 20 // of rows; what is fetched may be twice that once
+	firstWindow = 16
+	maxWindow   = 4096
+	longWindow  = 256     // from this many rows on, only the needed columns are fetched
+	windowBytes = 4 << 20 // per window; one fetch may be twice as large
 )
 
-// ahead are rows that were read before they are asked for.
-type ahead struct {
-	items  []item
-	at     int // of the next one
-	window int // of the next look
+// readAhead buffers the rows that an iterator has read beyond its position.
+type readAhead struct {
+	items  []bufferedRow
+	at     int // index of the next item to return
+	window int // number of rows that the next fill reads
 	need   Need
 	ended  bool
-	err    error // what the walk met behind items
+	err    error // the error that ended the iteration after items
 
-	// single says that some of items could not be fetched. Each is tried again
-	// when it is asked for: perhaps the one that fails is not.
-	single bool
+	// fetchFailed is set if the items could not be fetched together. Each is then
+	// fetched when it is reached, since the caller may stop before the faulty one.
+	fetchFailed bool
 }
 
-// item is a row that was read ahead, in memory that stays.
-type item struct {
-	key, value []byte // where the walk was, and what it had there
+// bufferedRow is a row that was read ahead. It owns its memory.
+type bufferedRow struct {
+	key, value []byte // the iterator's key and value for the row
 	rec        row.Record
 }
 
-func newAhead(n Need) *ahead {
+func newReadAhead(n Need) *readAhead {
 	window := n.Rows
-	if window <= 0 || window > mostLook {
-		window = firstLook
+	if window <= 0 || window > maxWindow {
+		window = firstWindow
 	}
-	return &ahead{window: window, need: n}
+	return &readAhead{window: window, need: n}
 }
 
 // take returns the next row that was read ahead; ok is false when there is none.
-func (a *ahead) take(
+func (a *readAhead) take(
 	ctx context.Context, t Table, v *store.View, u ident.UserID,
-) (it *item, ok bool, err error) {
+) (it *bufferedRow, ok bool, err error) {
 	if a.at == len(a.items) {
 		return nil, false, a.err
 	}
 	it = &a.items[a.at]
 	a.at++
-	if a.single && it.rec.Cold {
-		it.rec, err = t.thaw(ctx, v, u, it.rec)
+	if a.fetchFailed && it.rec.Cold {
+		it.rec, err = t.fetchPayload(ctx, v, u, it.rec)
 	}
 	return it, err == nil, err
 }
 
-// look reads ahead from first, a cold row, with next.
-func (a *ahead) look(ctx context.Context, t Table, v *store.View, u ident.UserID,
-	first item, next func() (it item, ok bool, err error),
+// fill buffers the cold row first and up to a window of rows from next, and fetches their payloads.
+func (a *readAhead) fill(ctx context.Context, t Table, v *store.View, u ident.UserID,
+	first bufferedRow, next func() (it bufferedRow, ok bool, err error),
 ) {
 	a.items, a.at = append(a.items[:0], first), 0
 	size := 0
-	for len(a.items) < a.window && size < lookBytes {
+	for len(a.items) < a.window && size < windowBytes {
 		it, ok, err := next()
 		if !ok {
 			a.ended, a.err = true, err
@@ -134,8 +133,8 @@ func (a *ahead) look(ctx context.Context, t Table, v *store.View, u ident.UserID
 	a.fetch(ctx, t, v, u)
 }
 
-// fetch makes the items whole that are cold.
-func (a *ahead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserID) {
+// fetch loads the payloads of the cold items, and adapts the window to their size.
+func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserID) {
 	recs := make([]*row.Record, 0, len(a.items))
 	for i := range a.items {
 		if rec := &a.items[i].rec; rec.Cold {
@@ -143,24 +142,24 @@ func (a *ahead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserI
 		}
 	}
 	columns := a.need.Columns
-	if a.window < longLook { // whole rows are kept for who asks next
+	if a.window < longWindow { // fetch complete rows, which are cached for later reads
 		columns = nil
 	}
-	a.single = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil
+	a.fetchFailed = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil
 	size := 0
 	for _, rec := range recs {
 		size += len(rec.Payload)
 	}
 	switch {
-	case size > lookBytes:
+	case size > windowBytes:
 		a.window = max(a.window/2, 1)
-	case size < lookBytes/2:
-		a.window = min(a.window*2, mostLook)
+	case size < windowBytes/2:
+		a.window = min(a.window*2, maxWindow)
 	}
 }
 
-// Keyed walks the rows of some keys of a user, in the order in which they are
-// given. It is used by one goroutine and must be closed.
+// Keyed iterates over the rows of a list of primary keys, in the list's order. It
+// is used by one goroutine and must be closed.
 type Keyed struct {
 	ctx     context.Context
 	table   Table
@@ -168,15 +167,15 @@ type Keyed struct {
 	user    ident.UserID
 	need    Need
 	records Finder
-	pks     [][]byte // to come
+	pks     [][]byte // the remaining keys
 	pk      []byte
 	rec     row.Record
-	ahead   *ahead
+	ahead   *readAhead
 	err     error
 }
 
-// RowsByKey walks the rows that entries of an index name, as Indexed reads
-// them. The caller holds v until Close.
+// RowsByKey iterates over the rows of primary keys that were read from an index. A
+// missing row is corruption. The caller holds v until Close.
 func (t Table) RowsByKey(
 	ctx context.Context, v *store.View, u ident.UserID, pks [][]byte, n Need,
 ) *Keyed {
@@ -191,23 +190,23 @@ func (k *Keyed) Next() bool {
 	}
 	if k.ahead != nil {
 		if it, ok, err := k.ahead.take(k.ctx, k.table, k.view, k.user); ok || err != nil {
-			return k.give(it, err)
+			return k.setCurrent(it, err)
 		}
 	}
 	it, ok, err := k.read(!k.need.Transient)
 	if !ok || err != nil || !it.rec.Cold {
-		return ok && k.give(&it, err) || k.fail(err)
+		return ok && k.setCurrent(&it, err) || k.fail(err)
 	}
 	if k.ahead == nil {
-		k.ahead = newAhead(k.need)
+		k.ahead = newReadAhead(k.need)
 	}
 	it.rec.Payload = bytes.Clone(it.rec.Payload)
-	k.ahead.look(k.ctx, k.table, k.view, k.user, it, k.step)
+	k.ahead.fill(k.ctx, k.table, k.view, k.user, it, k.step)
 	first, _, err := k.ahead.take(k.ctx, k.table, k.view, k.user)
-	return k.give(first, err)
+	return k.setCurrent(first, err)
 }
 
-func (k *Keyed) give(it *item, err error) bool {
+func (k *Keyed) setCurrent(it *bufferedRow, err error) bool {
 	if err != nil {
 		return k.fail(err)
 	}
@@ -220,12 +219,12 @@ func (k *Keyed) fail(err error) bool {
 	return false
 }
 
-func (k *Keyed) step() (item, bool, error) { return k.read(true) }
+func (k *Keyed) step() (bufferedRow, bool, error) { return k.read(true) }
 
 // read returns the next record. Unless keep is set, its payload is valid until the next call.
-func (k *Keyed) read(keep bool) (it item, ok bool, err error) {
+func (k *Keyed) read(keep bool) (it bufferedRow, ok bool, err error) {
 	if len(k.pks) == 0 {
-		return item{}, false, nil
+		return bufferedRow{}, false, nil
 	}
 	it.key, k.pks = k.pks[0], k.pks[1:]
 	err = k.records.indexed(it.key, &it.rec)
@@ -235,20 +234,18 @@ func (k *Keyed) read(keep bool) (it item, ok bool, err error) {
 	return it, err == nil, err
 }
 
-// Record returns the present row.
+// Record returns the current row.
 func (k *Keyed) Record() row.Record { return k.rec }
 
-// PK returns the present row's primary key.
+// PK returns the current row's primary key.
 func (k *Keyed) PK() []byte { return k.pk }
 
-// Err returns what ended the walk early, if anything did.
+// Err returns the error that ended the iteration, if any.
 func (k *Keyed) Err() error { return k.err }
 
-// Close ends the walk and returns Err's error. It may be called twice.
+// Close ends the iteration and returns Err's error. It may be called twice.
 func (k *Keyed) Close() error {
 	k.pks, k.ahead = nil, nil
-	if err := k.records.Close(); k.err == nil {
-		k.err = err
-	}
+	k.err = cmp.Or(k.err, k.records.Close())
 	return k.err
 }

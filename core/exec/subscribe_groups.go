@@ -9,19 +9,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// This file adapts live queries on system.groups and system.group_members to the hub; see package
-// groupwatch.
+// This file adapts live queries on system.groups and system.group_members to the hub (see package
+// groupwatch), and those on ns.groups.t.
 
-// resolveGroupTable checks the rights to such a query, and sets the table and owner to follow.
+// resolveGroupTable checks the caller's rights to a live query on system.groups or
+// system.group_members, and sets the table and the owner whose changes it subscribes to.
 func (r *run) resolveGroupTable(spec *live.Spec, s *reading.State) (err error) {
 	if r.x.GroupWatch == nil {
 		return fault.New(fault.LiveUnsupportedQuery,
@@ -42,7 +41,7 @@ func (r *run) resolveGroupTable(spec *live.Spec, s *reading.State) (err error) {
 	return err
 }
 
-// openMembers returns the owner of a group's members, once the caller may read them in s.
+// openMembers checks that the caller may read a group's members in s, and returns its owner id.
 func (r *run) openMembers(s *reading.State, id string) (ident.UserID, error) {
 	g, err := ident.ParseGroupID(id)
 	if err != nil {
@@ -78,14 +77,10 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 			return list.Rows(ctx)
 		}
 	}
-	// All members of a group share one result, so each run is charged to the one who causes it.
+	// A group's members share one result, so each evaluation is charged to the member who causes it.
 	spec.RunOwnQuery = true
-	rerun := &again{
-		x: r.x, id: r.id, st: dialect.Statement{Kind: dialect.Select, Text: spec.SQL}, systemRows: rows,
-		req: dispatch.Request{
-			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
-		},
-	}
+	rerun := r.newRerunner(spec.SQL)
+	rerun.systemRows = rows
 	q.Rerun.Run = rerun.runWhole
 	return nil
 }
@@ -93,7 +88,7 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 // viewRows returns the rows of a live query's only system table.
 type viewRows func(context.Context, *store.View) ([][]value.Value, error)
 
-// suppliedRows is a viewRows for one view.
+// suppliedRows implements result.SystemRows by calling rows with a fixed view.
 type suppliedRows struct {
 	rows viewRows
 	view *store.View
@@ -101,7 +96,40 @@ type suppliedRows struct {
 
 var _ result.SystemRows = (*suppliedRows)(nil)
 
-// SystemRows implements result.SystemRows.
 func (s *suppliedRows) SystemRows(ctx context.Context, _ system.Table) ([][]value.Value, error) {
 	return s.rows(ctx, s.view)
+}
+
+// liveEnv returns the environment for compiling a live query.
+//
+// Opening ns.groups.t normally requires the user's shard, which lists their groups.
+// A subscription for one group (Subscription.Of) must not require it: the
+// membership is on the group's shard, and there may be no node that has both.
+func (r *run) liveEnv(s *reading.State) *result.Env {
+	env := r.env(s)
+	env.Usage = nil // a compiled query outlives the statement
+	if r.inboxGroup == nil || *r.inboxGroup == "" || env.Reads == nil {
+		return env
+	}
+	part := inboxPart{s, env.Layout().Of(r.id.User()), env.Layout().Of(r.inboxGroup.Owner())}
+	env.Replica = part
+	env.Reads = func(t *ddl.Table, shard ident.ShardID, write bool) error {
+		return part.OpenOwner(t, shard, "", write)
+	}
+	return env
+}
+
+// inboxPart implements result.Replica for one group's part of a live query on
+// ns.groups.t. It opens the group's shard whenever the query engine asks for the
+// user's.
+type inboxPart struct {
+	*reading.State
+	ofUser, ofGroup ident.ShardID
+}
+
+func (p inboxPart) OpenOwner(t *ddl.Table, s ident.ShardID, owner ident.UserID, write bool) error {
+	if s == p.ofUser {
+		s = p.ofGroup
+	}
+	return p.State.OpenOwner(t, s, owner, write)
 }

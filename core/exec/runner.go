@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// call returns the run as functions of other packages see it.
+// call returns the run as the statement.Call that the handlers in core/statement receive.
 func (r *run) call() *statement.Call {
 	return &statement.Call{
 		ID: r.id, Statement: r.st, Namespace: r.req.Namespace, Runner: (*runner)(r),
@@ -21,10 +21,10 @@ func (r *run) call() *statement.Call {
 	}
 }
 
-// answer tells what the function of another package has answered.
-func (r *run) answer(emit Sink, a *statement.Answer) error {
+// emitAnswer applies a handler's answer to the session, and emits it as the statement's result.
+func (r *run) emitAnswer(emit Sink, a *statement.Answer) error {
 	if a.Namespace != "" {
-		r.req.Namespace = a.Namespace // for the statements behind it
+		r.req.Namespace = a.Namespace // for the request's later statements
 	}
 	if a.Staleness != nil {
 		r.session.Staleness = *a.Staleness
@@ -33,36 +33,32 @@ func (r *run) answer(emit Sink, a *statement.Answer) error {
 		Columns: a.Columns, Rows: a.Rows, Message: a.Message, Namespace: a.Namespace,
 		Affected: a.Affected,
 	}
-	if r.filled != nil && a.Affected > 0 {
-		res.InsertID, res.Generated = r.filled.InsertID, r.filled.Generated
+	if r.fillResult != nil && a.Affected > 0 {
+		res.InsertID, res.Generated = r.fillResult.InsertID, r.fillResult.Generated
 	}
 	return emit(res)
 }
 
-// runner is what a run does for the functions of other packages.
+// runner implements statement.Runner: the services that a run offers to a statement's handler.
 type runner run
 
 var _ statement.Runner = (*runner)(nil)
 
-// Rights implements statement.Runner.
 func (c *runner) Rights() *access.Rights {
 	return (*run)(c).rights(c.x.Reader.On(nil))
 }
 
-// System implements statement.Runner.
 func (c *runner) System() (rows result.SystemRows, done func()) {
 	s := c.x.Reader.Present()
 	return c.x.System((*run)(c).rights(s), s), s.Release
 }
 
-// ActedFor implements statement.Runner.
 func (c *runner) ActedFor(ctx context.Context, user ident.UserID) {
-	e := (*run)(c).entry(nil)
+	e := (*run)(c).auditEntry(nil)
 	e.ActingFor = user
 	c.x.Audit.Act(ctx, e)
 }
 
-// Answered implements statement.Runner.
 func (c *runner) Answered() (message string, found bool, err error) {
 	r := (*run)(c)
 	request, err := r.request()
@@ -72,7 +68,6 @@ func (c *runner) Answered() (message string, found bool, err error) {
 	return r.x.Commits.RecallChange(request)
 }
 
-// Request implements statement.Runner.
 func (c *runner) Request() (*command.Request, error) {
 	request, err := (*run)(c).request()
 	if request == nil {
@@ -81,17 +76,14 @@ func (c *runner) Request() (*command.Request, error) {
 	return request.Command(), nil
 }
 
-// Attached implements statement.Runner.
 func (c *runner) Attached(name string) string { return c.req.Attached[name] }
 
-// Follow implements statement.Runner.
 func (c *runner) Follow(ctx context.Context, query string) (live.Spec, error) {
 	spec, err := (*run)(c).compileLive(ctx, query)
 	spec.Reader = c.readsProfile
 	return spec, err
 }
 
-// Explain implements statement.Runner.
 func (c *runner) Explain(ctx context.Context, query string, analyze bool) ([]result.Step, error) {
 	r := (*run)(c).nested()
 	defer r.memory.Close()

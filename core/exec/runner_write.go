@@ -4,16 +4,18 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // RUN FLOW is planned by another package, but must behave like an INSERT: it takes parameters,
-// happens once per request id and belongs to its transaction. It gets these from the methods in
-// this file, which it finds by a type assertion because statement.Runner is released.
+// happens once per request id and belongs to its transaction. Its handler finds the methods for
+// that by a type assertion, because the released interface statement.Runner can't grow.
 
 // Depth returns how many flows led to the statement, or 0 if a client sent it.
 func (c *runner) Depth() int { return c.req.Depth }
@@ -27,7 +29,7 @@ func (c *runner) Select(ctx context.Context, query string, sink Sink) error {
 	err := r.read(ctx, sink)
 	if e := fault.From(err); err != nil && e.Position > 0 {
 		moved := *e
-		moved.Position = 0 // it points into a text that the client did not send
+		moved.Position = 0 // the position is in a text that the client did not send
 		return &moved
 	}
 	return err
@@ -56,7 +58,7 @@ func (c *runner) Write(ctx context.Context, plan func(*command.Request) (*result
 	}
 	turn := r.x.Commits.Turn()
 	defer turn.End()
-	for left := tries; left >= 0; {
+	for left := maxReplans; left >= 0; {
 		outcome, a, err := r.tryPlanned(ctx, plan, request, turn)
 		if err == nil && outcome == commit.Written && committed != nil {
 			err = committed()
@@ -75,8 +77,8 @@ func (c *runner) Write(ctx context.Context, plan func(*command.Request) (*result
 			left--
 		}
 	}
-	return nil, fault.New(fault.TransactionConflict,
-		"the statement conflicted with concurrent writes %d times in a row; run it again", tries+1)
+	return nil, fault.New(fault.TransactionConflict, "the statement conflicted with concurrent "+
+		"writes %d times in a row; run it again", maxReplans+1)
 }
 
 // tryPlanned makes one attempt of Write outside a transaction.
@@ -99,14 +101,14 @@ func (r *run) tryPlanned(ctx context.Context, plan func(*command.Request) (*resu
 	}
 	planned, err := plan(identified)
 	if err == nil {
-		r.memory.Set(0) // of an earlier attempt
+		r.memory.Set(0) // release the memory of an earlier attempt
 		err = r.chargeWrites(planned)
 	}
 	if err != nil {
 		return 0, commit.Answer{}, err
 	}
 	if planned.Writes == nil {
-		request = nil // there is no command to record it with
+		request = nil // without writes, there is no command that could record the request
 	}
 	planned.Resolves = true // a duplicate key is a lost race, not the client's error
 	fair.Pause(ctx)
@@ -136,4 +138,21 @@ func (r *run) addPlanned(ctx context.Context, plan func(*command.Request) (*resu
 		tx.AfterCommit = append(tx.AfterCommit, committed)
 	}
 	return a, err
+}
+
+// SelectFrom runs a query on one system table as a part of the statement, with rows as the
+// contents of that table. SHOW filters its rows this way.
+func (c *runner) SelectFrom(ctx context.Context, query string, rows [][]value.Value) (
+	t Table, err error,
+) {
+	previous := c.system
+	defer func() { c.system = previous }()
+	c.system = &suppliedRows{rows: func(context.Context, *store.View) ([][]value.Value, error) {
+		return rows, nil
+	}}
+	err = c.Select(ctx, query, func(res *Result) (err error) {
+		t, err = res.Whole(ctx)
+		return err
+	})
+	return t, err
 }
