@@ -114,7 +114,8 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 			return nil, err
 		}
 		if waited && r.req.Beside != nil { // the caller's extra writes are outdated, so it must retry
-			break
+			return nil, fault.New(fault.TransactionConflict,
+				"the statement conflicted with a concurrent write; run it again")
 		}
 		if !waited && !schemaChanged {
 			left--
