@@ -75,10 +75,11 @@ package route
 // An acknowledged write is on a majority of the replicas, so the next leader has
 // it. That leader is elected within about two seconds. For a write in progress:
 //
-//   - If the statement runs on a follower, core/raft proposes the same entry to
-//     the new leader, and the ticket prevents a duplicate. The client only sees a
-//     delay. If no leader has committed it after cluster.quorum_timeout (5 s), the
-//     client gets NO_QUORUM, which says whether the write may still commit.
+//   - If the statement runs on a follower, the log itself proposes the same entry to
+//     the new leader (proposeUntilApplied in core/raft), and the ticket prevents a
+//     duplicate. The client only sees a delay. If no leader has committed it after
+//     cluster.quorum_timeout (5 s), the client gets NO_QUORUM, which says whether the
+//     write may still commit.
 //   - If it was forwarded to the leader, Router.Run sends it to another replica,
 //     provided that it has a request id. Without one, the client gets
 //     FORWARD_FAILED, and the write may or may not have committed.
