@@ -7,9 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/livemerge"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -143,7 +145,7 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 	e := elsewhere(err)
 	switch {
 	case err == nil && here.OfGroups():
-		source, err = f.ofGroups(ctx, sub, here)
+		source, err = livemerge.Open(ctx, f.mergeEnv(), sub, here)
 		return source, false, err
 	case err == nil:
 		return here, false, nil
@@ -152,6 +154,31 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 	}
 	source, err = f.relay(ctx, e, id, sub, tries)
 	return source, true, err
+}
+
+// mergeEnv returns the dependencies of a query over all groups. Each group gets
+// its own follower, and so moves between nodes independently of the others.
+func (f *follower) mergeEnv() livemerge.Env {
+	r := f.r
+	return livemerge.Env{
+		Life: f.life(), Go: r.begin, Joined: r.opts.Here.Joined, Layout: r.layout,
+		Subscribe: func(ctx context.Context, sub exec.Subscription) (*live.Subscription, error) {
+			return r.follow(ctx, f.id, sub, false)
+		},
+		Settled: settled, MaxGroups: r.opts.Groups, Inbox: r.opts.Inbox,
+		Memory: r.opts.Memory, Payer: payerOf(f.id), Logger: r.opts.Logger,
+	}
+}
+
+// settled returns up to which seq all was told of a part, and false while there may be more or
+// another node has it.
+func settled(s *live.Subscription) (clock.Seq, bool) {
+	if f, ok := s.Via().(*follower); ok {
+		if here, ok := f.now().(*live.Subscription); ok {
+			return here.Settled()
+		}
+	}
+	return 0, false
 }
 
 // liveness is a Places that knows which replicas miss changes. core/engine.Engine is one.
@@ -276,7 +303,7 @@ func (f *follower) ended(source live.Follower, e live.Ended) (live.Ended, bool) 
 	case f.why != "":
 		e.Reason = f.why
 		return e, true
-	case !f.r.begin(func() { f.seek(source, e.Reason) }):
+	case f.r.begin(func() { f.seek(source, e.Reason) }) != nil:
 		e.Reason = live.ShuttingDown
 		return e, true
 	}
@@ -317,6 +344,37 @@ func (f *follower) seek(old live.Follower, why live.EndReason) {
 		return
 	}
 	f.notify()
+}
+
+// electionPatience is enough for a shard to elect a leader, and for the other nodes to hear of it.
+const electionPatience = 4 * time.Second
+
+// reopen opens a live query whose source has ended. Most wait for as long as their shard is down,
+// because their rows can't change meanwhile. A query over all groups would silently fall behind the
+// groups on other shards, so it fails with a retryable error.
+func (f *follower) reopen(old live.Follower, sub exec.Subscription) (live.Follower, error) {
+	if sub.Known.Groups == "" && old.Info().User != ident.GroupID(f.id.User()).Owner() ||
+		f.r.opts.Wire == nil {
+		return f.open(f.ctx, sub, time.Time{})
+	}
+	ctx, cancel := context.WithCancelCause(f.ctx)
+	defer cancel(nil)
+	shard := old.Shard()
+	if err := f.r.begin(func() {
+		for retry.Sleep(ctx, electionPatience) == nil {
+			if leader, _ := f.r.opts.Places.Leader(shard); leader == 0 && !f.r.stalled(shard) {
+				cancel(fault.New(fault.NoQuorum, "shard %d, which has the list of your groups, "+
+					"has no reachable leader; subscribe again later, or to each group", shard))
+			}
+		}
+	}); err != nil {
+		return nil, err
+	}
+	source, err := f.open(ctx, sub, time.Time{})
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		return nil, fault.From(cause)
+	}
+	return source, err
 }
 
 func (f *follower) notify() {

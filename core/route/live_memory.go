@@ -3,6 +3,7 @@ package route
 import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/livemerge"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -22,18 +23,9 @@ func (f *follower) chargeRequest(sub *exec.Subscription) error {
 		return nil // a part shares the request of its query over all groups
 	}
 	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +
-		rowsSize([][]value.Value{sub.Params})
+		livemerge.RowsSize([][]value.Value{sub.Params})
 	f.memory.OpenLive(f.r.opts.Memory, payerOf(f.id))
 	return f.memory.Grow(max(size-freeRequestBytes, 0))
-}
-
-// chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
-func (g *groupsOf) chargeWaitingRows() error {
-	size := rowsSize(g.rows)
-	if g.amid != nil && g.amid.last != nil {
-		size += rowsSize(g.amid.last.Rows)
-	}
-	return g.memory.Resize(size)
 }
 
 // messagesSize returns the memory of the values in msgs, which is about that of their encoding.
@@ -41,20 +33,11 @@ func messagesSize(msgs []live.Message) (size int64) {
 	for _, m := range msgs {
 		switch m := m.(type) {
 		case live.Batch:
-			size += rowsSize(m.Rows)
+			size += livemerge.RowsSize(m.Rows)
 		case live.Changed:
-			if size += rowsSize(m.Rows) + rowsSize(m.Old); m.Append != nil {
+			if size += livemerge.RowsSize(m.Rows) + livemerge.RowsSize(m.Old); m.Append != nil {
 				size += int64(len(m.Append.Text))
 			}
-		}
-	}
-	return size
-}
-
-func rowsSize(rows [][]value.Value) (size int64) {
-	for _, row := range rows {
-		for i := range row {
-			size += int64(row[i].Size())
 		}
 	}
 	return size

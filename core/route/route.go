@@ -170,14 +170,16 @@ func (r *Router) Close() {
 
 var errStopping = fault.New(fault.ShuttingDown, "the node is shutting down")
 
-// begin runs f beside the caller, unless the Router is closed.
-func (r *Router) begin(f func()) bool {
+// begin runs f on a goroutine that Close waits for. It returns errStopping if
+// the Router is closed.
+func (r *Router) begin(f func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.closed {
-		r.wg.Go(f)
+	if r.closed {
+		return errStopping
 	}
-	return !r.closed
+	r.wg.Go(f)
+	return nil
 }
 
 // Sent returns how many requests went to other nodes since the start.

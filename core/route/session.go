@@ -203,7 +203,7 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 	}
 	life, cancel := context.WithCancel(r.ctx)
 	opened, ended := make(chan string, 1), make(chan error, 1)
-	started := r.begin(func() {
+	err := r.begin(func() {
 		call := &remote.Call{Func: funcSession, Lasting: true}
 		ended <- whyLost(r.opts.Wire.Call(life, nodes[0], call, func(s *remote.Step) error {
 			if s.Error != nil {
@@ -217,12 +217,11 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 			return err
 		}))
 	})
-	if !started {
-		ended <- errStopping
+	if err != nil {
+		ended <- err
 	}
 	ctx, stop := context.WithTimeout(ctx, r.opts.Timeout)
 	defer stop()
-	var err error
 	select {
 	case id := <-opened:
 		return &remoteSession{router: r, node: nodes[0], id: id, cancel: cancel}, nil

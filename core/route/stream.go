@@ -88,9 +88,9 @@ func (f *follower) stream(
 		s.known = *sub.Known
 	}
 	s.info = live.Info{Peer: sub.Peer, Owner: id.Caller, Query: sub.SQL, Policy: sub.Options.Policy}
-	if !f.r.begin(func() { s.end(f.r.listen(life, at, id, &sub, s)) }) {
+	if err := f.r.begin(func() { s.end(f.r.listen(life, at, id, &sub, s)) }); err != nil {
 		cancel()
-		return nil, errStopping
+		return nil, err
 	}
 	select {
 	case <-s.begun:
@@ -244,12 +244,12 @@ func (s *stream) Progress() (live.Progress, bool) { return live.Progress{}, fals
 // NextBatch implements live.Follower. Where the node is not reached the stream ends, and the
 // snapshot begins again.
 func (s *stream) NextBatch() {
-	begun := s.f.r.begin(func() {
+	err := s.f.r.begin(func() {
 		if err := s.more.NextBatch(); err != nil {
 			s.cancel()
 		}
 	})
-	if !begun {
+	if err != nil {
 		s.cancel()
 	}
 }

@@ -1,4 +1,4 @@
-package route
+package livemerge
 
 import (
 	"context"
@@ -33,9 +33,9 @@ type selection struct {
 }
 
 // selectGroups returns the groups to follow, and updates the number of omitted ones.
-func (g *groupsOf) selectGroups(ctx context.Context) (selection, error) {
-	began, opts := time.Now(), &g.f.r.opts
-	all, err := opts.Here.Joined(g.user)
+func (g *Query) selectGroups(ctx context.Context) (selection, error) {
+	began := time.Now()
+	all, err := g.env.Joined(g.user)
 	if err != nil {
 		return selection{}, err
 	}
@@ -49,13 +49,13 @@ func (g *groupsOf) selectGroups(ctx context.Context) (selection, error) {
 	omitted := len(g.failedGroups)
 	g.mu.Unlock()
 	s := selection{joined: all}
-	if len(all) > opts.Groups {
+	if len(all) > g.env.MaxGroups {
 		groups, err := g.inspect(ctx, all)
 		if err != nil {
 			return selection{}, err
 		}
-		s.joined = make(map[ident.GroupID]time.Time, opts.Groups)
-		for _, id := range inbox.Choose(groups, opts.Groups) {
+		s.joined = make(map[ident.GroupID]time.Time, g.env.MaxGroups)
+		for _, id := range inbox.Choose(groups, g.env.MaxGroups) {
 			s.joined[id] = all[id]
 		}
 		omitted += len(groups) - len(s.joined)
@@ -68,10 +68,10 @@ func (g *groupsOf) selectGroups(ctx context.Context) (selection, error) {
 }
 
 // inspect describes groups. Without an Inspector, only the times of joining are known.
-func (g *groupsOf) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
+func (g *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
 	groups []inbox.Group, err error,
 ) {
-	if in := g.f.r.opts.Inbox; in != nil {
+	if in := g.env.Inbox; in != nil {
 		return in.Inspect(ctx, g.user, g.anchor.Info().Table, joined)
 	}
 	for id, since := range joined {
@@ -81,7 +81,7 @@ func (g *groupsOf) inspect(ctx context.Context, joined map[ident.GroupID]time.Ti
 }
 
 // closeOmitted closes the parts that are not in s. To the subscriber, the user has left them.
-func (g *groupsOf) closeOmitted(s selection) {
+func (g *Query) closeOmitted(s selection) {
 	if s.pause == 0 {
 		return // the part of a group that was left ends by itself
 	}
@@ -100,7 +100,7 @@ func (g *groupsOf) closeOmitted(s selection) {
 
 // trustedAmongNew returns the trusted groups among those of s that have no part yet. If the lookup
 // fails, none is trusted for now: omitFailed asks again before it omits one.
-func (g *groupsOf) trustedAmongNew(s selection) map[ident.GroupID]bool {
+func (g *Query) trustedAmongNew(s selection) map[ident.GroupID]bool {
 	unopened := maps.Clone(s.joined)
 	g.mu.Lock()
 	for id := range g.parts {
@@ -111,7 +111,7 @@ func (g *groupsOf) trustedAmongNew(s selection) map[ident.GroupID]bool {
 	defer cancel()
 	groups, err := g.inspect(ctx, unopened)
 	if err != nil {
-		g.f.r.opts.Logger.Debug("can't tell which groups of an inbox are trusted", "error", err)
+		g.env.Logger.Debug("can't tell which groups of an inbox are trusted", "error", err)
 	}
 	trusted := make(map[ident.GroupID]bool)
 	for _, group := range groups {
@@ -123,7 +123,7 @@ func (g *groupsOf) trustedAmongNew(s selection) map[ident.GroupID]bool {
 // omitFailed omits a group whose rows made the query fail, such as by exceeding the size of a
 // result or the user's memory, and reports whether the query goes on. A failure in a group that
 // the user trusts, or of the server itself, is not hidden: it ends the whole query.
-func (g *groupsOf) omitFailed(p *followed, end live.Ended) bool {
+func (g *Query) omitFailed(p *followed, end live.Ended) bool {
 	code := fault.CodeOf(end.Err)
 	noMemory := code == fault.SubscriptionLimit
 	if end.Reason != live.Failed || code.Info().Retryable && !noMemory || code == fault.Internal ||
@@ -145,14 +145,14 @@ func (g *groupsOf) omitFailed(p *followed, end live.Ended) bool {
 }
 
 // omit leaves a group out of later selections, for as long as this membership lasts.
-func (g *groupsOf) omit(id ident.GroupID, since time.Time) {
+func (g *Query) omit(id ident.GroupID, since time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.failedGroups[id] = since
 }
 
 // omittedGroups returns the number of the user's groups that are not followed.
-func (g *groupsOf) omittedGroups() int {
+func (g *Query) omittedGroups() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.omitted
@@ -160,12 +160,12 @@ func (g *groupsOf) omittedGroups() int {
 
 // withOmitted adds the number of omitted groups to an Ack, and a warning for clients that don't
 // know that field.
-func (g *groupsOf) withOmitted(ack live.Ack) live.Ack {
+func (g *Query) withOmitted(ack live.Ack) live.Ack {
 	g.reportedOmitted = g.omittedGroups()
 	if ack.OmittedGroups = g.reportedOmitted; ack.OmittedGroups > 0 {
 		ack.Warnings = append(ack.Warnings, fmt.Sprintf("this live query follows the %d groups "+
 			"that were active last (live.groups) and omits %d more; leave groups that you don't "+
-			"use, or subscribe to them separately", g.f.r.opts.Groups, ack.OmittedGroups))
+			"use, or subscribe to them separately", g.env.MaxGroups, ack.OmittedGroups))
 	}
 	return ack
 }

@@ -1,10 +1,9 @@
-package route
+package livemerge
 
 import (
 	"context"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
@@ -15,12 +14,13 @@ import (
 
 const (
 	partsAtOnce  = 64      // that one Poll asks
+	pollMost     = 32      // messages per poll of the anchor
 	defaultBatch = 1000    // rows of a batch, where nobody says how many
 	batchBytes   = 1 << 20 // what a batch may have, beside the last rows of it
 )
 
 // Poll implements live.Follower.
-func (g *groupsOf) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
+func (g *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
 	msgs, end, err := g.pollAnchor(ctx)
 	if err != nil {
 		return nil, false, err
@@ -96,12 +96,31 @@ func needsCursor(m live.Message) bool {
 }
 
 // full reports whether the next batch of the snapshot has its size.
-func (g *groupsOf) full() bool {
+func (g *Query) full() bool {
 	return g.snapshot && (len(g.rows) >= g.batch || g.size >= batchBytes)
 }
 
+// chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
+func (g *Query) chargeWaitingRows() error {
+	size := RowsSize(g.rows)
+	if g.amid != nil && g.amid.last != nil {
+		size += RowsSize(g.amid.last.Rows)
+	}
+	return g.memory.Resize(size)
+}
+
+// RowsSize returns the memory that the values of rows use, in bytes.
+func RowsSize(rows [][]value.Value) (size int64) {
+	for _, row := range rows {
+		for i := range row {
+			size += int64(row[i].Size())
+		}
+	}
+	return size
+}
+
 // pollAnchor returns what the anchor tells of the query as a whole, and its end.
-func (g *groupsOf) pollAnchor(ctx context.Context) (
+func (g *Query) pollAnchor(ctx context.Context) (
 	msgs []live.Message, end *live.Ended, err error,
 ) {
 	for more := true; more; {
@@ -131,7 +150,7 @@ func (g *groupsOf) pollAnchor(ctx context.Context) (
 }
 
 // pollPart appends what a part tells, and returns an end that is that of the whole.
-func (g *groupsOf) pollPart(ctx context.Context, p *followed, msgs []live.Message, most int) (
+func (g *Query) pollPart(ctx context.Context, p *followed, msgs []live.Message, most int) (
 	_ []live.Message, end *live.Ended, err error,
 ) {
 	if g.snapshot && p.loaded {
@@ -175,14 +194,14 @@ func (g *groupsOf) pollPart(ctx context.Context, p *followed, msgs []live.Messag
 }
 
 // hold has a part wait for the end of the snapshot.
-func (g *groupsOf) hold(p *followed) {
+func (g *Query) hold(p *followed) {
 	if !p.held {
 		p.held, g.held = true, append(g.held, p)
 	}
 }
 
 // loaded notes that the snapshot of a part was taken.
-func (g *groupsOf) loaded(p *followed) {
+func (g *Query) loaded(p *followed) {
 	if p.loaded {
 		return
 	}
@@ -193,7 +212,7 @@ func (g *groupsOf) loaded(p *followed) {
 }
 
 // take appends what a message of a part is for the whole.
-func (g *groupsOf) take(p *followed, m live.Message, msgs []live.Message) (
+func (g *Query) take(p *followed, m live.Message, msgs []live.Message) (
 	_ []live.Message, end *live.Ended,
 ) {
 	switch m := m.(type) {
@@ -283,7 +302,7 @@ var ownerColumn = []result.Column{
 }
 
 // left tells that the rows of a group are none of the result any more.
-func (g *groupsOf) left(p *followed, msgs []live.Message) []live.Message {
+func (g *Query) left(p *followed, msgs []live.Message) []live.Message {
 	if p.last = nil; !p.shown {
 		return msgs
 	}
@@ -295,7 +314,7 @@ func (g *groupsOf) left(p *followed, msgs []live.Message) []live.Message {
 }
 
 // nextBatch returns the next batch of the snapshot, the last one when all was read and fits.
-func (g *groupsOf) nextBatch(read bool) live.Batch {
+func (g *Query) nextBatch(read bool) live.Batch {
 	n := min(len(g.rows), g.batch)
 	b := live.Batch{Rows: g.rows[:n:n], Num: g.number, HasMore: true, Status: live.LoadingBatch}
 	if g.number == 0 {
@@ -303,7 +322,7 @@ func (g *groupsOf) nextBatch(read bool) live.Batch {
 	}
 	g.number++
 	g.rows, g.size = slices.Clone(g.rows[n:]), 0 // a copy, which does not keep the rows of b
-	g.memory.Set(rowsSize(g.rows))
+	g.memory.Set(RowsSize(g.rows))
 	if !read || len(g.rows) > 0 {
 		g.mu.Lock()
 		g.waiting = true
@@ -322,7 +341,7 @@ func (g *groupsOf) nextBatch(read bool) live.Batch {
 }
 
 // tell returns the cursor behind all that was told, and notes that it is told.
-func (g *groupsOf) tell() string {
+func (g *Query) tell() string {
 	g.mu.Lock()
 	parts := make([]*followed, 0, len(g.parts))
 	for _, p := range g.parts {
@@ -330,9 +349,9 @@ func (g *groupsOf) tell() string {
 	}
 	g.mu.Unlock()
 	var at place
-	layout := g.f.r.layout()
+	layout := g.env.Layout()
 	for _, p := range parts {
-		seq, all := settled(p.source)
+		seq, all := g.env.Settled(p.source)
 		switch {
 		case !p.loaded && (p.entering || p.shown):
 			at.addApart(p.group, p.since, 0)
@@ -355,19 +374,8 @@ func (g *groupsOf) tell() string {
 	return cursor
 }
 
-// settled returns up to which seq all was told of a part, and false while there may be more or
-// another node has it.
-func settled(s *live.Subscription) (clock.Seq, bool) {
-	if f, ok := s.Via().(*follower); ok {
-		if here, ok := f.now().(*live.Subscription); ok {
-			return here.Settled()
-		}
-	}
-	return 0, false
-}
-
 // Progress implements live.Follower.
-func (g *groupsOf) Progress() (live.Progress, bool) {
+func (g *Query) Progress() (live.Progress, bool) {
 	g.mu.Lock()
 	quiet, before := !g.snapshot && len(g.due) == 0, g.known.Groups
 	g.mu.Unlock()
@@ -379,21 +387,21 @@ func (g *groupsOf) Progress() (live.Progress, bool) {
 }
 
 // NextBatch implements live.Follower.
-func (g *groupsOf) NextBatch() {
+func (g *Query) NextBatch() {
 	g.mu.Lock()
 	asked := g.waiting
 	g.waiting = false
 	g.mu.Unlock()
 	if asked {
-		g.f.notify()
+		g.notify()
 	}
 }
 
 // Close implements live.Follower.
-func (g *groupsOf) Close(why live.EndReason) { g.release(why) }
+func (g *Query) Close(why live.EndReason) { g.release(why) }
 
 // release ends all that is followed.
-func (g *groupsOf) release(why live.EndReason) {
+func (g *Query) release(why live.EndReason) {
 	g.anchor.Close(why)
 	g.cancel()
 	g.memory.Close()
@@ -409,23 +417,23 @@ func (g *groupsOf) release(why live.EndReason) {
 }
 
 // Known implements live.Follower.
-func (g *groupsOf) Known() live.Known {
+func (g *Query) Known() live.Known {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return live.Known{Version: g.known.Version, Groups: g.known.Groups, Part: g.known.Part}
 }
 
 // Info implements live.Follower.
-func (g *groupsOf) Info() live.Info { return g.anchor.Info() }
+func (g *Query) Info() live.Info { return g.anchor.Info() }
 
 // ID implements live.Follower.
-func (g *groupsOf) ID() ident.LiveID { return g.anchor.ID() }
+func (g *Query) ID() ident.LiveID { return g.anchor.ID() }
 
 // Shard implements live.Follower.
-func (g *groupsOf) Shard() ident.ShardID { return g.anchor.Shard() }
+func (g *Query) Shard() ident.ShardID { return g.anchor.Shard() }
 
 // Columns implements live.Follower.
-func (g *groupsOf) Columns() []result.Column { return g.anchor.Columns() }
+func (g *Query) Columns() []result.Column { return g.anchor.Columns() }
 
 // LoadOlder implements live.Follower.
-func (g *groupsOf) LoadOlder(count int) error { return g.anchor.LoadOlder(count) }
+func (g *Query) LoadOlder(count int) error { return g.anchor.LoadOlder(count) }

@@ -1,37 +1,54 @@
-package route
+package livemerge
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/inbox"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// groupsOf is a live query over ns.groups.t, the rows of all groups of a user. It is made of one
-// live query for each group, which others share who follow the same there, and tells them as one:
-//
-//   - The snapshots come as one, in batches of the size that was asked for.
-//   - Each row of a group that the user has joined since is an Insert with reason Enter.
-//   - A group that the user has left is told by one Delete with reason Leave, which names the group
-//     and no more: all of its rows are meant. So is a group that begins anew.
-//   - Past Options.Groups it omits groups, which count as left; see groups_limit.go.
-//   - The cursor is a text; see place. It comes once all is told that was waiting.
-//
-// It is served where the shard of its user is, which has the list of groups. It is the source of
-// a follower.
-type groupsOf struct {
-	f    *follower
+// Env holds the dependencies of a Query.
+type Env struct {
+	// Life is the parent context of the query's background work.
+	Life context.Context
+	// Go runs f on a goroutine that the caller owns. It fails once the node is
+	// shutting down.
+	Go func(f func()) error
+	// Joined returns the groups that may have u as a member, with the join times.
+	Joined func(u ident.UserID) (map[ident.GroupID]time.Time, error)
+	// Layout returns the current mapping of owners to shards.
+	Layout func() keyspace.Layout
+	// Subscribe opens the live query of one group, on any node that has its shard.
+	Subscribe func(context.Context, exec.Subscription) (*live.Subscription, error)
+	// Settled is live.Subscription.Settled for a result of Subscribe. It also
+	// returns false if another node serves the subscription.
+	Settled func(*live.Subscription) (clock.Seq, bool)
+
+	MaxGroups int              // limit on the groups in one query (live.groups)
+	Inbox     *inbox.Inspector // ranks the groups above that limit; nil prefers the oldest
+	Memory    *memory.Budget   // is charged for buffered rows; may be nil
+	Payer     memory.Payer     // the subscriber, who pays for that memory
+	Logger    *slog.Logger     // must not be nil
+}
+
+// Query is a live query over all groups of a user; see the package comment.
+type Query struct {
+	env  Env
 	sub  exec.Subscription
 	user ident.UserID
 	// anchor is the subscription that follows no group; see live.Spec.
@@ -73,7 +90,7 @@ type groupsOf struct {
 	cursorDue       bool // see needsCursor
 }
 
-var _ live.Follower = (*groupsOf)(nil)
+var _ live.Follower = (*Query)(nil)
 
 // followed is what is followed in one group.
 type followed struct {
@@ -89,22 +106,23 @@ type followed struct {
 	known  live.Known     // of what was taken
 	loaded bool           // all of its snapshot was taken, or it resumed
 	shown  bool           // the subscriber may have rows of it
-	held   bool           // it is in groupsOf.held
+	held   bool           // it is in Query.held
 	last   *live.Event    // of the rows that enter, until it is known whether there are more
 	// entering says that rows of the group enter, of which some may have been told.
 	entering bool
 }
 
-// ofGroups returns the live query over all groups of which anchor is the subscription.
-func (f *follower) ofGroups(
-	ctx context.Context, sub exec.Subscription, anchor *live.Subscription,
-) (*groupsOf, error) {
+// Open starts a merged query. anchor is the result of subscribing to sub on this
+// node; Open takes ownership of it, even on an error. ctx only bounds the call.
+func Open(ctx context.Context, env Env, sub exec.Subscription, anchor *live.Subscription) (
+	*Query, error,
+) {
 	id, _ := anchor.Info().User.Group()
-	g := &groupsOf{f: f, sub: sub, user: ident.UserID(id), anchor: anchor,
+	g := &Query{env: env, sub: sub, user: ident.UserID(id), anchor: anchor,
 		parts: make(map[ident.GroupID]*followed), snapshot: true, opening: true,
 		batch:        cmp.Or(sub.Options.BatchSize, defaultBatch),
 		failedGroups: make(map[ident.GroupID]time.Time)}
-	g.memory.Open(f.r.opts.Memory, payerOf(f.id))
+	g.memory.Open(env.Memory, env.Payer)
 	if sub.Known != nil {
 		g.known = *sub.Known
 	}
@@ -112,12 +130,11 @@ func (f *follower) ofGroups(
 	if err == nil {
 		var from *place
 		if from, err = g.begin(ctx, chosen.joined); err == nil {
-			g.ctx, g.cancel = context.WithCancel(f.life())
-			if f.r.begin(func() { g.open(chosen, from) }) {
+			g.ctx, g.cancel = context.WithCancel(env.Life)
+			if err = env.Go(func() { g.open(chosen, from) }); err == nil {
 				return g, nil
 			}
 			g.cancel()
-			err = errStopping
 		}
 	}
 	anchor.Close(live.Unsubscribed)
@@ -126,7 +143,7 @@ func (f *follower) ofGroups(
 
 // begin finds out whether the live query goes on behind a cursor, and says what comes first. from
 // is nil where it begins with a snapshot.
-func (g *groupsOf) begin(ctx context.Context, joined map[ident.GroupID]time.Time) (
+func (g *Query) begin(ctx context.Context, joined map[ident.GroupID]time.Time) (
 	from *place, err error,
 ) {
 	had, cursor := g.known.Version, g.sub.Options.Groups
@@ -154,16 +171,19 @@ func (g *groupsOf) begin(ctx context.Context, joined map[ident.GroupID]time.Time
 // the user has the group a moment earlier.
 const joinTime = 10 * time.Second
 
+// retryPause is the pause between attempts to open a part.
+const retryPause = 100 * time.Millisecond
+
 // open opens the parts of groups that have none, until the list of groups does not change and is
 // within the limit. from is where the first of them go on, nil for nowhere.
-func (g *groupsOf) open(chosen selection, from *place) {
+func (g *Query) open(chosen selection, from *place) {
 	for {
 		late := false
 		g.closeOmitted(chosen)
 		trusted := g.trustedAmongNew(chosen)
 		unavailable := make(map[ident.ShardID]error) // is waited for once, not for each group
 		for id, since := range chosen.joined {
-			shard := g.f.r.layout().Of(id.Owner())
+			shard := g.env.Layout().Of(id.Owner())
 			err := unavailable[shard]
 			if err == nil {
 				err = g.join(id, since, from, trusted[id])
@@ -195,12 +215,12 @@ func (g *groupsOf) open(chosen selection, from *place) {
 		goOn := (late || g.again || chosen.pause > 0) && g.ctx.Err() == nil
 		g.opened, g.opening, g.again = true, goOn, false
 		g.mu.Unlock()
-		g.f.notify()
+		g.notify()
 		if !goOn {
 			return
 		}
 		if late || chosen.pause > 0 {
-			_ = retry.Sleep(g.ctx, max(seekStep, chosen.pause)) // closing only ends the wait early
+			_ = retry.Sleep(g.ctx, max(retryPause, chosen.pause)) // closing only ends the wait early
 		}
 		var ok bool
 		if chosen, ok = g.reselect(); !ok {
@@ -212,7 +232,7 @@ func (g *groupsOf) open(chosen selection, from *place) {
 
 // reselect selects the groups again, and retries while a shard is unavailable. The open parts go on
 // meanwhile. It returns false if the live query has failed or was closed.
-func (g *groupsOf) reselect() (selection, bool) {
+func (g *Query) reselect() (selection, bool) {
 	for {
 		chosen, err := g.selectGroups(g.ctx)
 		if err == nil {
@@ -226,7 +246,7 @@ func (g *groupsOf) reselect() (selection, bool) {
 }
 
 // join opens the part of a group, unless there is one.
-func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted bool) error {
+func (g *Query) join(id ident.GroupID, since time.Time, from *place, trusted bool) error {
 	g.mu.Lock()
 	known := g.parts[id] != nil
 	g.mu.Unlock()
@@ -239,7 +259,7 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
 	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
 	if from != nil {
-		seq, ok := from.of(id, since, from.shardOf(id, g.f.r.layout()))
+		seq, ok := from.of(id, since, from.shardOf(id, g.env.Layout()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
 		} else { // a part of it may have been told
@@ -247,7 +267,7 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 		}
 		p.shown = true
 	}
-	source, err := g.f.r.follow(g.ctx, g.f.id, sub, false)
+	source, err := g.env.Subscribe(g.ctx, sub)
 	if err != nil {
 		return err
 	}
@@ -266,28 +286,35 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 }
 
 // regroup opens the parts of groups that were joined.
-func (g *groupsOf) regroup() {
+func (g *Query) regroup() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.again = g.opening; g.again {
 		return
 	}
-	g.opening = g.f.r.begin(func() {
+	err := g.env.Go(func() {
 		if chosen, ok := g.reselect(); ok {
 			g.open(chosen, nil)
 		}
 	})
+	g.opening = err == nil // on shutdown, the anchor ends the query
 }
 
-func (g *groupsOf) fail(err error) {
+func (g *Query) notify() {
+	if g.sub.Notify != nil {
+		g.sub.Notify()
+	}
+}
+
+func (g *Query) fail(err error) {
 	g.mu.Lock()
 	g.failed, g.opening = errors.Join(g.failed, err), false
 	g.mu.Unlock()
-	g.f.notify()
+	g.notify()
 }
 
 // wake notes that a part may have something to tell.
-func (g *groupsOf) wake(p *followed) {
+func (g *Query) wake(p *followed) {
 	g.mu.Lock()
 	first := !p.queued && p.source != nil
 	if first {
@@ -295,12 +322,12 @@ func (g *groupsOf) wake(p *followed) {
 	}
 	g.mu.Unlock()
 	if first {
-		g.f.notify()
+		g.notify()
 	}
 }
 
 // next takes the part out of due that is to tell now, nil for none.
-func (g *groupsOf) next() *followed {
+func (g *Query) next() *followed {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	at := 0
@@ -316,7 +343,7 @@ func (g *groupsOf) next() *followed {
 }
 
 // more reports whether next would return a part.
-func (g *groupsOf) more() bool {
+func (g *Query) more() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.due) > 0 && (g.amid == nil || g.amid.queued)

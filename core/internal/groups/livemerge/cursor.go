@@ -1,4 +1,4 @@
-package route
+package livemerge
 
 import (
 	"encoding/base64"

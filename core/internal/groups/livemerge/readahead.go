@@ -1,4 +1,4 @@
-package route
+package livemerge
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 // withReadAhead returns the context for polling a part. If its snapshot has to wait for cold rows,
 // those of the next parts are loaded into the cache meanwhile. Polling the parts concurrently would
 // instead hold a batch of each in memory for as long as the subscriber is slow.
-func (g *groupsOf) withReadAhead(ctx context.Context, p *followed) context.Context {
-	if p.loaded || g.f.r.opts.Inbox == nil {
+func (g *Query) withReadAhead(ctx context.Context, p *followed) context.Context {
+	if p.loaded || g.env.Inbox == nil {
 		return ctx
 	}
 	if g.window == nil {
@@ -24,12 +24,12 @@ func (g *groupsOf) withReadAhead(ctx context.Context, p *followed) context.Conte
 }
 
 // unloadedOwners returns the next n groups whose snapshots are due.
-func (g *groupsOf) unloadedOwners(_ ident.UserID, n int) (owners []readahead.Owner) {
-	def, ok := g.f.r.opts.Inbox.Table(g.anchor.Info().Table)
+func (g *Query) unloadedOwners(_ ident.UserID, n int) (owners []readahead.Owner) {
+	def, ok := g.env.Inbox.Table(g.anchor.Info().Table)
 	if !ok {
 		return nil
 	}
-	layout := g.f.r.layout()
+	layout := g.env.Layout()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.due {
