@@ -12,7 +12,7 @@ import (
 // sessions use JSON for the first two. The order of fields is part of the
 // format: add a new one at the end of its group, and to docs/format/route.md.
 
-func (a *asked) fields(c *fields.Codec) {
+func (a *requestArgs) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		identityFields(c, &a.Identity)
 		fields.Flags(c, &a.Retry, &a.JSONParams, &a.Batch, &a.Atomic, &a.OneRead, &a.DryRun)
@@ -80,10 +80,10 @@ func progressFields(p *sessionwire.Progress, c *fields.Codec) {
 	fields.JSON(c, &p.Elsewhere)
 }
 
-func (p *part) fields(c *fields.Codec) {
+func (p *stepHeader) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		fields.Flags(c, &p.Last, &p.Untouched)
-		fields.Optional(c, &p.Result, (*head).fields)
+		fields.Optional(c, &p.Result, (*resultHeader).fields)
 		fields.Optional(c, &p.Progress, progressFields)
 		fields.JSON(c, &p.Elsewhere)
 		fields.Int(c, &p.MySQL)
@@ -93,7 +93,7 @@ func (p *part) fields(c *fields.Codec) {
 	})
 }
 
-func (h *head) fields(c *fields.Codec) {
+func (h *resultHeader) fields(c *fields.Codec) {
 	fields.Flags(c, &h.Rows, &h.Generated)
 	fields.String(c, &h.Kind)
 	fields.List(c, &h.Columns, columnFields)
@@ -119,7 +119,7 @@ func columnFields(c *fields.Codec, col *column) {
 	})
 }
 
-func (t *told) fields(c *fields.Codec) {
+func (t *messageHeader) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		fields.String(c, &t.Kind)
 		fields.Flags(c, &t.More, &t.Ordered, &t.Commit, &t.Step, &t.Regrouped)

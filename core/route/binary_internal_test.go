@@ -83,19 +83,19 @@ func checkBinary[T any](t *testing.T, list func(*T, *fields.Codec)) {
 
 // A field that only the JSON has would be lost between nodes, even one that restricts an identity.
 func TestBinary_hasEveryField(t *testing.T) {
-	checkBinary(t, (*asked).fields)
-	checkBinary(t, (*part).fields)
-	checkBinary(t, (*told).fields)
+	checkBinary(t, (*requestArgs).fields)
+	checkBinary(t, (*stepHeader).fields)
+	checkBinary(t, (*messageHeader).fields)
 }
 
 // toldSteps returns the binary steps that send each of msgs.
 func toldSteps(t testing.TB, msgs ...live.Message) (steps []*remote.Step) {
-	teller := &teller{send: func(s *remote.Step) error {
+	enc := &messageEncoder{send: func(s *remote.Step) error {
 		steps = append(steps, &remote.Step{Data: append([]byte(nil), s.Data...)})
 		return nil
 	}}
 	for _, m := range msgs {
-		if teller.add(m, nil); teller.flush() != nil {
+		if enc.add(m, nil); enc.flush() != nil {
 			t.Fatal("cannot encode", m)
 		}
 	}
@@ -110,9 +110,9 @@ func insertion(column, text string) live.Changed {
 func TestHearer_sharesOnlyEqualChanges(t *testing.T) {
 	shared := new(sharedChanges)
 	last := func(whole bool, msgs ...live.Message) *live.Event {
-		l, h := new(heard), &hearer{shared: shared, state: decodingState{whole: whole}}
+		l, h := new(heard), &messageDecoder{shared: shared, state: decodingState{whole: whole}}
 		for _, s := range toldSteps(t, msgs...) {
-			if err := h.tell(s, l, nil); err != nil {
+			if err := h.deliver(s, l, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -141,19 +141,19 @@ func TestHearer_sharesOnlyEqualChanges(t *testing.T) {
 }
 
 func FuzzBinary(f *testing.F) {
-	call, _ := callOf(funcRequest, session.Identity{Caller: "a"}, &exec.Request{SQL: "x", Params: []value.Value{value.NewID("b")}})
+	call, _ := requestCall(funcRequest, session.Identity{Caller: "a"}, &exec.Request{SQL: "x", Params: []value.Value{value.NewID("b")}})
 	f.Add(call.Data)
 	f.Add(toldSteps(f, insertion("a", "b"))[0].Data)
-	s := &sender{binary: true, send: func(s *remote.Step) error { f.Add(s.Data); return nil }}
+	s := &responseWriter{binary: true, send: func(s *remote.Step) error { f.Add(s.Data); return nil }}
 	_ = s.result(f.Context(), &exec.Result{Columns: []result.Column{{Name: "a"}}})
 	_ = s.flush(&remote.Step{})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, _, err := read(&remote.Call{Func: funcRequest, Data: data}); err != nil && !fault.Is(err, fault.MalformedRequest) {
+		if _, _, err := decodeRequest(&remote.Call{Func: funcRequest, Data: data}); err != nil && !fault.Is(err, fault.MalformedRequest) {
 			t.Errorf("a request was refused with %v", err)
 		}
-		a := &answer{binary: true, kept: []*remote.Step{{Data: data, Done: true}}}
-		_ = a.tell(func(*exec.Result) error { return nil })
-		h := &hearer{shared: new(sharedChanges)}
-		_ = h.tell(&remote.Step{Data: data}, new(heard), func(ident.LiveID) More { return nil })
+		a := &responseReader{binary: true, buffered: []*remote.Step{{Data: data, Done: true}}}
+		_ = a.deliver(func(*exec.Result) error { return nil })
+		h := &messageDecoder{shared: new(sharedChanges)}
+		_ = h.deliver(&remote.Step{Data: data}, new(heard), func(ident.LiveID) More { return nil })
 	})
 }

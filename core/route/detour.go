@@ -27,12 +27,12 @@ func (r *Router) runAroundBrokenLink(
 	}
 	layout := r.layout()
 	if node := finder.Detour(layout.Of(id.Owner()), layout.Shared()); node != 0 {
-		t := &trip{r: r, id: id, req: *req, sink: sink}
-		answered, err := t.tryAll(ctx, &replica.Elsewhere{Node: node})
+		fw := &forwarder{r: r, id: id, req: *req, sink: sink}
+		answered, err := fw.tryAll(ctx, &replica.Elsewhere{Node: node})
 		if answered && elsewhere(err) == nil {
 			return err
 		}
-		*req = t.req
+		*req = fw.req
 	}
 	return r.opts.Here.Run(ctx, id, *req, sink)
 }

@@ -19,7 +19,7 @@ func payerOf(id session.Identity) memory.Payer {
 
 // chargeRequest charges for the request that f keeps in order to open the live query again.
 func (f *follower) chargeRequest(sub *exec.Subscription) error {
-	if sub.Of != "" && !f.stay {
+	if sub.Of != "" && !f.localOnly {
 		return nil // a part shares the request of its query over all groups
 	}
 	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +

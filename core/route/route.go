@@ -50,9 +50,9 @@ type Here interface {
 }
 
 // refuser is a Here that also counts the requests which no node has answered.
-type refuser interface{ Refuse(fault.Code) }
+type refusalCounter interface{ Refuse(fault.Code) }
 
-var _ refuser = (*exec.Executor)(nil)
+var _ refusalCounter = (*exec.Executor)(nil)
 
 // Places tells where shards are. core/engine.Engine does.
 type Places interface {
@@ -112,7 +112,7 @@ type Router struct {
 	cancel  context.CancelFunc
 	serving context.Context // of those that are open here for others; ends with Leave
 	leave   context.CancelFunc
-	opened  sync.Map // of ident.LiveID: a *live.Subscription, those that are open here for others
+	served  sync.Map // of ident.LiveID: a *live.Subscription, those that are open here for others
 
 	hosted      sync.Map // of *hostedSession, by id
 	hostedCount atomic.Int64
@@ -135,9 +135,9 @@ func New(ctx context.Context, o Options) *Router {
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
-		o.Nodes.Handle(funcRequest, r.answer)
-		o.Nodes.Handle(funcSubscribe, r.serve)
-		o.Nodes.Handle(funcMore, r.giveMore)
+		o.Nodes.Handle(funcRequest, r.serveRequest)
+		o.Nodes.Handle(funcSubscribe, r.serveSubscribe)
+		o.Nodes.Handle(funcMore, r.serveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
 		o.Nodes.Handle(funcRunInSession, r.runInSession)
 		o.Nodes.Handle(funcRunPartInSession, r.runInSession)
@@ -172,7 +172,7 @@ var errStopping = fault.New(fault.ShuttingDown, "the node is shutting down")
 
 // begin runs f on a goroutine that Close waits for. It returns errStopping if
 // the Router is closed.
-func (r *Router) begin(f func()) error {
+func (r *Router) spawn(f func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {
@@ -215,13 +215,13 @@ func (r *Router) Run(
 			"or with bound rows cannot be forwarded; send it outside the transaction and without "+
 			"binding rows", e))
 	}
-	t := &trip{r: r, id: id, req: req, sink: sink}
+	fw := &forwarder{r: r, id: id, req: req, sink: sink}
 	for e != nil {
-		err = t.run(ctx, e)
+		err = fw.run(ctx, e)
 		e = elsewhere(err)
 	}
-	if err != nil && t.resultsBefore() > 0 && fault.From(err).Statement == 0 {
-		return fault.From(err).At(t.resultsBefore()+1, 0) // the statements before it have run
+	if err != nil && fw.resultsBefore() > 0 && fault.From(err).Statement == 0 {
+		return fault.From(err).At(fw.resultsBefore()+1, 0) // the statements before it have run
 	}
 	return err
 }
@@ -237,7 +237,7 @@ func nextStatement(req *exec.Request) int {
 // unanswered counts a request that fails without an answer from any node, and returns err. All
 // other requests are counted by the node that runs them.
 func (r *Router) unanswered(err error) error {
-	if here, ok := r.opts.Here.(refuser); ok {
+	if here, ok := r.opts.Here.(refusalCounter); ok {
 		here.Refuse(fault.CodeOf(err))
 	}
 	return err
@@ -250,80 +250,80 @@ func elsewhere(err error) *replica.Elsewhere {
 }
 
 // againAfter is the pause before all nodes are tried again that may run a request.
-const againAfter = 100 * time.Millisecond
+const roundPause = 100 * time.Millisecond
 
 // trip is a request on its way to a node that runs it.
-type trip struct {
+type forwarder struct {
 	r    *Router
 	id   session.Identity
 	req  exec.Request
 	sink exec.Sink
 
-	told    int   // results that sink was given
-	refused error // by sink
+	delivered int   // results that sink was given
+	sinkErr   error // by sink
 	// needed is another shard than the one asked for, which a node has found the statement to need.
-	needed ident.ShardID
+	neededShard ident.ShardID
 }
 
 // run tries the nodes that may run the request, and this one, until one does. e is what this
 // one has said. It returns a replica.Elsewhere if some statements have run, and the next one needs
 // another node.
-func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
-	until, first := time.Now().Add(t.r.opts.Timeout), nextStatement(&t.req)
+func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
+	until, first := time.Now().Add(fw.r.opts.Timeout), nextStatement(&fw.req)
 	var last error
 	for round := 0; ; round++ {
 		began := time.Now()
-		answered, err := t.tryAll(ctx, e)
-		if err == nil && time.Since(began) > t.r.opts.Timeout/2 {
-			until = time.Now().Add(t.r.opts.Timeout) // a node has handed back a long wait, as for a job
+		answered, err := fw.tryAll(ctx, e)
+		if err == nil && time.Since(began) > fw.r.opts.Timeout/2 {
+			until = time.Now().Add(fw.r.opts.Timeout) // a node has handed back a long wait, as for a job
 		}
 		switch {
 		case answered && elsewhere(err) != nil: // this node may be the one
-			t.req.Shard = 0
-			return t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
+			fw.req.Shard = 0
+			return fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
 		case answered:
 			return err
 		case err != nil:
 			last = err
 		}
 		if e.Node != 0 {
-			return t.r.unanswered(fault.New(fault.ForwardFailed,
+			return fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d, which must run this request, is not responding; its work may have "+
 					"moved to another node", e.Node))
 		}
-		if round > 0 || t.needed == 0 {
-			if err := retry.Sleep(ctx, againAfter); err != nil {
-				return t.r.unanswered(fault.From(err))
+		if round > 0 || fw.neededShard == 0 {
+			if err := retry.Sleep(ctx, roundPause); err != nil {
+				return fw.r.unanswered(fault.From(err))
 			}
 		}
 		if time.Now().After(until) {
-			return t.r.unanswered(t.gaveUp(e, last))
+			return fw.r.unanswered(fw.gaveUp(e, last))
 		}
 		// The statement may name rows on another shard than its user's, which the nodes that
 		// refused it lack. Those of release 0.3 don't name it, so every other time, plan it here.
-		t.req.Shard, t.needed = t.needed, 0
-		if t.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&t.req) {
-			t.req.Shard = t.r.layout().Shared()
+		fw.req.Shard, fw.neededShard = fw.neededShard, 0
+		if fw.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&fw.req) {
+			fw.req.Shard = fw.r.layout().Shared()
 		}
-		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
-		if e = elsewhere(err); e == nil || nextStatement(&t.req) > first {
+		err = fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
+		if e = elsewhere(err); e == nil || nextStatement(&fw.req) > first {
 			return err
 		}
 	}
 }
 
 // resultsBefore returns the number of results before the first statement that has not run.
-func (t *trip) resultsBefore() int {
-	if t.req.Atomic { // its BEGIN has none
-		return max(nextStatement(&t.req)-1, 0)
+func (fw *forwarder) resultsBefore() int {
+	if fw.req.Atomic { // its BEGIN has none
+		return max(nextStatement(&fw.req)-1, 0)
 	}
-	return nextStatement(&t.req)
+	return nextStatement(&fw.req)
 }
 
 // gaveUp is GaveUp, with a warning where a node may have run a write before it went away.
-func (t *trip) gaveUp(e *replica.Elsewhere, last error) error {
-	err := GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last)
-	if !t.req.Retry || t.req.RequestID == "" {
+func (fw *forwarder) gaveUp(e *replica.Elsewhere, last error) error {
+	err := GaveUp(fw.r.opts.Places, fw.r.opts.Timeout, e, last)
+	if !fw.req.Retry || fw.req.RequestID == "" {
 		return err
 	}
 	f := fault.From(err)
@@ -352,38 +352,38 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 
 // tryAll tries the nodes that may run the request, one after another. Without an answer it
 // returns why the last one gave none, nil where it only said that it can't.
-func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool, last error) {
+func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool, last error) {
 	if readset.LeaseOf(ctx) != nil { // no other node would check it
 		return false, nil
 	}
-	if t.req.Shard = 0; !e.Leader && e.Node == 0 {
-		t.req.Shard = e.Shard
+	if fw.req.Shard = 0; !e.Leader && e.Node == 0 {
+		fw.req.Shard = e.Shard
 	}
-	if t.told = t.resultsBefore(); t.req.Progress != nil {
-		t.req.Progress.Updated = false
+	if fw.delivered = fw.resultsBefore(); fw.req.Progress != nil {
+		fw.req.Progress.Updated = false
 	}
-	for _, n := range Candidates(t.r.opts.Places, e) {
-		answered, err := t.ask(ctx, n)
+	for _, n := range Candidates(fw.r.opts.Places, e) {
+		answered, err := fw.tryNode(ctx, n)
 		var untouched *remote.Untouched
 		switch {
-		case t.refused != nil:
-			return true, t.refused
+		case fw.sinkErr != nil:
+			return true, fw.sinkErr
 		case answered:
 			return true, err
 		case ctx.Err() != nil:
 			return true, fault.From(ctx.Err())
-		case refusal(err):
+		case isRefusal(err):
 			if last = nil; fault.Is(err, fault.RateLimitExceeded) {
 				last = err // names the limit
 			}
 			continue
 		case errors.As(err, &untouched):
-		case !repeatable(&t.req):
-			return true, t.r.unanswered(fault.New(fault.ForwardFailed,
+		case !repeatable(&fw.req):
+			return true, fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d stopped responding during the request (%v), which may have taken "+
 					"effect; give writes a request_id so that they are safe to retry", n.ID, err))
 		default:
-			t.req.Retry = true
+			fw.req.Retry = true
 		}
 		last = err
 	}
@@ -391,28 +391,28 @@ func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool,
 }
 
 // ask has a node run the request, by the calls that it knows.
-func (t *trip) ask(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	r := t.r
+func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (answered bool, err error) {
+	r := fw.r
 	r.sent.Add(1)
 	defer func() {
-		if !answered && !refusal(err) {
+		if !answered && !isRefusal(err) {
 			r.failed.Add(1)
 		}
 	}()
-	if answered, err = t.call(ctx, n); answered || !errors.Is(err, errUnknown) {
+	if answered, err = fw.call(ctx, n); answered || !errors.Is(err, errUnknownCall) {
 		return answered, err
 	}
-	if t.req.Progress.IsPart() {
+	if fw.req.Progress.IsPart() {
 		return true, err
 	}
 	if r.opts.Former == nil {
-		return false, &remote.Untouched{Err: errUnknown}
+		return false, &remote.Untouched{Err: errUnknownCall}
 	}
-	return r.opts.Former.Run(ctx, n, t.id, t.req, t.take)
+	return r.opts.Former.Run(ctx, n, fw.id, fw.req, fw.deliver)
 }
 
 // refusal reports whether a node has said that it does not run a request.
-func refusal(err error) bool {
+func isRefusal(err error) bool {
 	var untouched *remote.Untouched
 	var why *fault.Error
 	return errors.As(err, &untouched) && errors.As(untouched.Err, &why)
@@ -420,26 +420,26 @@ func refusal(err error) bool {
 
 // unknown reports whether a node did not understand a call: one of the former release reads
 // no data behind a line.
-func unknown(err error) bool {
+func isUnknownCall(err error) bool {
 	var untouched *remote.Untouched
 	return errors.As(err, &untouched) && fault.Is(err, fault.MalformedRequest)
 }
 
 // take gives the sink a result. An error of it is about the statement, as exec has them.
-func (t *trip) take(res *exec.Result) error {
-	t.told++
-	err := t.sink(res)
+func (fw *forwarder) deliver(res *exec.Result) error {
+	fw.delivered++
+	err := fw.sink(res)
 	if err == nil {
 		return nil
 	}
-	e, number := fault.From(err), t.told
+	e, number := fault.From(err), fw.delivered
 	if e.Statement == 0 {
-		if t.req.Atomic {
-			number = min(number, len(t.req.Batch))
+		if fw.req.Atomic {
+			number = min(number, len(fw.req.Batch))
 		}
 		e = e.At(number, 0)
 	}
-	t.refused = e
+	fw.sinkErr = e
 	return e
 }
 

@@ -135,14 +135,14 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	if err := json.Unmarshal(c.Args, &args); err != nil {
 		return malformed(err)
 	}
-	id, req, err := read(&remote.Call{Args: args.Request, Data: c.Data})
+	id, req, err := decodeRequest(&remote.Call{Args: args.Request, Data: c.Data})
 	if err != nil {
 		return err
 	}
 	if args.Options != nil && req.MySQL == nil {
 		return malformed(errors.New("it has options, but no MySQL session"))
 	}
-	s := &sender{send: send}
+	s := &responseWriter{send: send}
 	found, _ := r.hosted.Load(args.Session)
 	hosted, ok := found.(*hostedSession)
 	if ok {
@@ -150,7 +150,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 		defer hosted.mu.Unlock()
 	}
 	if !ok || hosted.life.Err() != nil {
-		s.kept, s.part.Untouched = true, true
+		s.pending, s.header.Untouched = true, true
 		return s.flush(&remote.Step{Error: detail.Encode(fault.New(fault.NotFound,
 			"the session is no longer open"))})
 	}
@@ -160,7 +160,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	requestCtx, done := hosted.interrupts.begin(ctx, args.Number)
 	defer done()
 	req.Session, req.Hosted = hosted.session, args.Options
-	err = r.guarded(func() error {
+	err = r.recoverPanic(func() error {
 		return r.opts.Here.Run(requestCtx, id, req,
 			func(res *exec.Result) error { return s.result(requestCtx, res) })
 	})
@@ -170,10 +170,10 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	} else if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
 		r.opts.Logger.Error("a forwarded request failed", "trace_id", req.Trace.ID(), "error", err)
 	}
-	if !s.part.Last { // drop what is left of a result that failed
-		s.part, s.data = part{}, nil
+	if !s.header.Last { // drop what is left of a result that failed
+		s.header, s.data = stepHeader{}, nil
 	}
-	s.kept, s.part.Session, s.part.Progress = true, reply, req.Progress
+	s.pending, s.header.Session, s.header.Progress = true, reply, req.Progress
 	s.noteMySQLNumber(err)
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
@@ -203,7 +203,7 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 	}
 	life, cancel := context.WithCancel(r.ctx)
 	opened, ended := make(chan string, 1), make(chan error, 1)
-	err := r.begin(func() {
+	err := r.spawn(func() {
 		call := &remote.Call{Func: funcSession, Lasting: true}
 		ended <- whyLost(r.opts.Wire.Call(life, nodes[0], call, func(s *remote.Step) error {
 			if s.Error != nil {
@@ -241,7 +241,7 @@ func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) (sessionwire.State, error) {
 	s.sent++
-	c, err := callOf(funcRun, id, &req)
+	c, err := requestCall(funcRun, id, &req)
 	if err == nil {
 		if c.Func = funcRunInSession; req.Progress.IsPart() {
 			c.Func = funcRunPartInSession
@@ -260,24 +260,24 @@ func (s *remoteSession) Run(
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
 		lost = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
 			if !yield(step) {
-				return errEnough
+				return errStopReading
 			}
 			return nil
 		})
 	})
 	defer stop()
 	// The state comes last, so the response is read to its end even after the sink has failed.
-	a := &answer{next: next}
-	var refused error
-	err = a.tell(func(res *exec.Result) error {
-		if refused == nil {
-			refused = sink(res)
+	a := &responseReader{next: next}
+	var sinkErr error
+	err = a.deliver(func(res *exec.Result) error {
+		if sinkErr == nil {
+			sinkErr = sink(res)
 		}
 		return nil
 	})
 	next() // reads the end of the response, so that its connection is used again
 	a.updateProgress(req.Progress)
-	reply := a.part.Session
+	reply := a.header.Session
 	switch {
 	case reply == nil:
 		s.router.failed.Add(1)
@@ -289,7 +289,7 @@ func (s *remoteSession) Run(
 	case reply.Elsewhere != nil:
 		err = reply.Elsewhere
 	case err == nil:
-		err = refused
+		err = sinkErr
 	case ctx.Err() != nil && fault.Is(err, fault.Cancelled):
 		err = ctx.Err() // which may be a timeout
 	}

@@ -19,71 +19,71 @@ import (
 // a text that grows with the shards, hardly with the groups. Which groups there are is told by a
 // sum of their ids and by when the user has joined the last of them; of who has left one since it
 // is not known which, and so the live query begins anew.
-type place struct {
-	groups uint64    // the sum of idSum of each
-	newest time.Time // when the last of them was joined
-	told   map[ident.ShardID]clock.Seq
-	apart  map[ident.GroupID]clock.Seq // 0 for a group of which a part was told
+type mergedCursor struct {
+	groups    uint64    // the sum of idSum of each
+	newest    time.Time // when the last of them was joined
+	delivered map[ident.ShardID]clock.Seq
+	perGroup  map[ident.GroupID]clock.Seq // 0 for a group of which a part was told
 }
 
 // placeVersion begins a cursor, in base64url without padding. Behind it are groups in 8 bytes,
 // and as varints newest in microseconds, the number of shards, and of each its number and what was
 // told; then, for each group apart, the length of its id, the id and what was told.
-const placeVersion = 1
+const cursorVersion = 1
 
-func idSum(g ident.GroupID) uint64 {
+func hashID(g ident.GroupID) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(g)) // which never fails
 	return h.Sum64()
 }
 
 // add notes a group of which all was told up to a seq, and no more has happened.
-func (p *place) add(g ident.GroupID, since time.Time, s ident.ShardID, told clock.Seq) {
-	p.know(g, since)
-	if p.told == nil {
-		p.told = make(map[ident.ShardID]clock.Seq)
+func (p *mergedCursor) add(g ident.GroupID, since time.Time, s ident.ShardID, delivered clock.Seq) {
+	p.addMembership(g, since)
+	if p.delivered == nil {
+		p.delivered = make(map[ident.ShardID]clock.Seq)
 	}
-	if before, ok := p.told[s]; !ok || told < before {
-		p.told[s] = told
+	if before, ok := p.delivered[s]; !ok || delivered < before {
+		p.delivered[s] = delivered
 	}
 }
 
 // addApart notes a group that has more to tell.
-func (p *place) addApart(g ident.GroupID, since time.Time, told clock.Seq) {
-	p.know(g, since)
-	if p.apart == nil {
-		p.apart = make(map[ident.GroupID]clock.Seq)
+func (p *mergedCursor) addPerGroup(g ident.GroupID, since time.Time, delivered clock.Seq) {
+	p.addMembership(g, since)
+	if p.perGroup == nil {
+		p.perGroup = make(map[ident.GroupID]clock.Seq)
 	}
-	p.apart[g] = told
+	p.perGroup[g] = delivered
 }
 
-func (p *place) know(g ident.GroupID, since time.Time) {
-	p.groups += idSum(g)
-	if !p.knows(since) {
+func (p *mergedCursor) addMembership(g ident.GroupID, since time.Time) {
+	p.groups += hashID(g)
+	if !p.covers(since) {
 		p.newest = since
 	}
 }
 
 // String returns the cursor.
-func (p *place) String() string {
-	b := binary.BigEndian.AppendUint64([]byte{placeVersion}, p.groups)
+func (p *mergedCursor) String() string {
+	b := binary.BigEndian.AppendUint64([]byte{cursorVersion}, p.groups)
 	b = binary.AppendVarint(b, max(p.newest.UnixMicro(), 0))
-	b = binary.AppendUvarint(b, uint64(len(p.told)))
-	for _, s := range slices.Sorted(maps.Keys(p.told)) {
+	b = binary.AppendUvarint(b, uint64(len(p.delivered)))
+	for _, s := range slices.Sorted(maps.Keys(p.delivered)) {
 		b = binary.AppendUvarint(b, uint64(s))
-		b = binary.AppendUvarint(b, uint64(p.told[s]))
+		b = binary.AppendUvarint(b, uint64(p.delivered[s]))
 	}
-	for _, g := range slices.Sorted(maps.Keys(p.apart)) {
+	for _, g := range slices.Sorted(maps.Keys(p.perGroup)) {
 		b = append(binary.AppendUvarint(b, uint64(len(g))), g...)
-		b = binary.AppendUvarint(b, uint64(p.apart[g]))
+		b = binary.AppendUvarint(b, uint64(p.perGroup[g]))
 	}
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
 // readPlace reads a cursor; ok is false for what is none.
-func readPlace(cursor string) (p place, ok bool) {
+func parseCursor(cursor string) (p mergedCursor, ok bool) {
 	b, err := base64.RawURLEncoding.DecodeString(cursor)
-	if err != nil || len(b) < 9 || b[0] != placeVersion {
+	if err != nil || len(b) < 9 || b[0] != cursorVersion {
 		return p, false
 	}
 	ok = true
@@ -101,10 +101,10 @@ func readPlace(cursor string) (p place, ok bool) {
 		return p, false
 	}
 	p.newest, b = time.UnixMicro(newest), b[size:]
-	p.told, p.apart = make(map[ident.ShardID]clock.Seq), make(map[ident.GroupID]clock.Seq)
+	p.delivered, p.perGroup = make(map[ident.ShardID]clock.Seq), make(map[ident.GroupID]clock.Seq)
 	for n := next(uint64(len(b))); n > 0 && ok; n-- {
 		s := ident.ShardID(next(uint64(^ident.ShardID(0))))
-		p.told[s] = clock.Seq(next(uint64(clock.MaxSeq)))
+		p.delivered[s] = clock.Seq(next(uint64(clock.MaxSeq)))
 	}
 	for ok && len(b) > 0 {
 		n := next(uint64(len(b)))
@@ -113,32 +113,34 @@ func readPlace(cursor string) (p place, ok bool) {
 		}
 		g := ident.GroupID(b[:n])
 		b = b[n:]
-		p.apart[g] = clock.Seq(next(uint64(clock.MaxSeq)))
+		p.perGroup[g] = clock.Seq(next(uint64(clock.MaxSeq)))
 	}
 	return p, ok
 }
 
 // holds reports whether the place is one of the groups that a user belongs to now, but for those
 // that were joined since.
-func (p *place) holds(joined map[ident.GroupID]time.Time) bool {
+func (p *mergedCursor) matches(joined map[ident.GroupID]time.Time) bool {
 	sum := uint64(0)
 	for g, since := range joined {
-		if p.knows(since) {
-			sum += idSum(g)
+		if p.covers(since) {
+			sum += hashID(g)
 		}
 	}
 	return sum == p.groups
 }
 
 // knows reports whether a group that was joined at some time is one of the place.
-func (p *place) knows(since time.Time) bool { return since.UnixMicro() <= p.newest.UnixMicro() }
+func (p *mergedCursor) covers(since time.Time) bool {
+	return since.UnixMicro() <= p.newest.UnixMicro()
+}
 
 // shardOf returns the shard that a group was on when the cursor was made. That is the newest one
 // that the cursor names, among those that have had the group or will get it.
-func (p *place) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID {
+func (p *mergedCursor) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID {
 	found := ident.SystemShard
 	for l.Count = l.Initial; l.Count < 2*store.MaxShards; l = l.Doubled() {
-		if _, ok := p.told[l.Of(g.Owner())]; ok {
+		if _, ok := p.delivered[l.Of(g.Owner())]; ok {
 			found = l.Of(g.Owner())
 		}
 	}
@@ -146,13 +148,13 @@ func (p *place) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID {
 }
 
 // of returns up to which seq all of a group was told, false for nowhere.
-func (p *place) of(g ident.GroupID, since time.Time, s ident.ShardID) (clock.Seq, bool) {
-	if !p.knows(since) {
+func (p *mergedCursor) seqOf(g ident.GroupID, since time.Time, s ident.ShardID) (clock.Seq, bool) {
+	if !p.covers(since) {
 		return 0, false
 	}
-	if seq, apart := p.apart[g]; apart {
+	if seq, perGroup := p.perGroup[g]; perGroup {
 		return seq, seq > 0
 	}
-	seq, ok := p.told[s]
+	seq, ok := p.delivered[s]
 	return seq, ok
 }

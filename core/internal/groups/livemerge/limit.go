@@ -33,46 +33,46 @@ type selection struct {
 }
 
 // selectGroups returns the groups to follow, and updates the number of omitted ones.
-func (g *Query) selectGroups(ctx context.Context) (selection, error) {
+func (q *Query) selectGroups(ctx context.Context) (selection, error) {
 	began := time.Now()
-	all, err := g.env.Joined(g.user)
+	all, err := q.env.Joined(q.user)
 	if err != nil {
 		return selection{}, err
 	}
-	g.mu.Lock()
-	maps.DeleteFunc(g.failedGroups, func(id ident.GroupID, since time.Time) bool {
+	q.mu.Lock()
+	maps.DeleteFunc(q.failedGroups, func(id ident.GroupID, since time.Time) bool {
 		return !all[id].Equal(since) // the user has left it
 	})
-	for id := range g.failedGroups {
+	for id := range q.failedGroups {
 		delete(all, id)
 	}
-	omitted := len(g.failedGroups)
-	g.mu.Unlock()
+	omitted := len(q.failedGroups)
+	q.mu.Unlock()
 	s := selection{joined: all}
-	if len(all) > g.env.MaxGroups {
-		groups, err := g.inspect(ctx, all)
+	if len(all) > q.env.MaxGroups {
+		groups, err := q.inspect(ctx, all)
 		if err != nil {
 			return selection{}, err
 		}
-		s.joined = make(map[ident.GroupID]time.Time, g.env.MaxGroups)
-		for _, id := range inbox.Choose(groups, g.env.MaxGroups) {
+		s.joined = make(map[ident.GroupID]time.Time, q.env.MaxGroups)
+		for _, id := range inbox.Choose(groups, q.env.MaxGroups) {
 			s.joined[id] = all[id]
 		}
 		omitted += len(groups) - len(s.joined)
 		s.pause = max(minChoicePause, choicePauseFactor*time.Since(began))
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.omitted = omitted
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.omitted = omitted
 	return s, nil
 }
 
 // inspect describes groups. Without an Inspector, only the times of joining are known.
-func (g *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
+func (q *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
 	groups []inbox.Group, err error,
 ) {
-	if in := g.env.Inbox; in != nil {
-		return in.Inspect(ctx, g.user, g.anchor.Info().Table, joined)
+	if in := q.env.Inbox; in != nil {
+		return in.Inspect(ctx, q.user, q.anchor.Info().Table, joined)
 	}
 	for id, since := range joined {
 		groups = append(groups, inbox.Group{ID: id, Joined: since, Inviter: id.Owner()})
@@ -81,18 +81,18 @@ func (g *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time)
 }
 
 // closeOmitted closes the parts that are not in s. To the subscriber, the user has left them.
-func (g *Query) closeOmitted(s selection) {
+func (q *Query) closeOmitted(s selection) {
 	if s.pause == 0 {
 		return // the part of a group that was left ends by itself
 	}
-	var omitted []*followed
-	g.mu.Lock()
-	for id, p := range g.parts {
+	var omitted []*part
+	q.mu.Lock()
+	for id, p := range q.parts {
 		if _, ok := s.joined[id]; !ok {
 			omitted = append(omitted, p)
 		}
 	}
-	g.mu.Unlock()
+	q.mu.Unlock()
 	for _, p := range omitted {
 		p.source.Close(live.Unsubscribed)
 	}
@@ -100,18 +100,18 @@ func (g *Query) closeOmitted(s selection) {
 
 // trustedAmongNew returns the trusted groups among those of s that have no part yet. If the lookup
 // fails, none is trusted for now: omitFailed asks again before it omits one.
-func (g *Query) trustedAmongNew(s selection) map[ident.GroupID]bool {
+func (q *Query) trustedAmongNew(s selection) map[ident.GroupID]bool {
 	unopened := maps.Clone(s.joined)
-	g.mu.Lock()
-	for id := range g.parts {
+	q.mu.Lock()
+	for id := range q.parts {
 		delete(unopened, id)
 	}
-	g.mu.Unlock()
-	ctx, cancel := context.WithTimeout(g.ctx, trustTimeout)
+	q.mu.Unlock()
+	ctx, cancel := context.WithTimeout(q.ctx, trustTimeout)
 	defer cancel()
-	groups, err := g.inspect(ctx, unopened)
+	groups, err := q.inspect(ctx, unopened)
 	if err != nil {
-		g.env.Logger.Debug("can't tell which groups of an inbox are trusted", "error", err)
+		q.env.Logger.Debug("can't tell which groups of an inbox are trusted", "error", err)
 	}
 	trusted := make(map[ident.GroupID]bool)
 	for _, group := range groups {
@@ -123,16 +123,16 @@ func (g *Query) trustedAmongNew(s selection) map[ident.GroupID]bool {
 // omitFailed omits a group whose rows made the query fail, such as by exceeding the size of a
 // result or the user's memory, and reports whether the query goes on. A failure in a group that
 // the user trusts, or of the server itself, is not hidden: it ends the whole query.
-func (g *Query) omitFailed(p *followed, end live.Ended) bool {
+func (q *Query) omitFailed(p *part, end live.Ended) bool {
 	code := fault.CodeOf(end.Err)
 	noMemory := code == fault.SubscriptionLimit
 	if end.Reason != live.Failed || code.Info().Retryable && !noMemory || code == fault.Internal ||
 		code == fault.Corruption {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(g.ctx, trustTimeout)
+	ctx, cancel := context.WithTimeout(q.ctx, trustTimeout)
 	defer cancel()
-	groups, err := g.inspect(ctx, map[ident.GroupID]time.Time{p.group: p.since})
+	groups, err := q.inspect(ctx, map[ident.GroupID]time.Time{p.group: p.since})
 	if err != nil {
 		return false // the subscriber gets the part's error
 	}
@@ -140,32 +140,32 @@ func (g *Query) omitFailed(p *followed, end live.Ended) bool {
 		// A group that has become trusted is opened again, with the user's whole share.
 		return noMemory && p.untrusted
 	}
-	g.omit(p.group, p.since)
+	q.omit(p.group, p.since)
 	return true
 }
 
 // omit leaves a group out of later selections, for as long as this membership lasts.
-func (g *Query) omit(id ident.GroupID, since time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.failedGroups[id] = since
+func (q *Query) omit(id ident.GroupID, since time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.failedGroups[id] = since
 }
 
 // omittedGroups returns the number of the user's groups that are not followed.
-func (g *Query) omittedGroups() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.omitted
+func (q *Query) omittedGroups() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.omitted
 }
 
 // withOmitted adds the number of omitted groups to an Ack, and a warning for clients that don't
 // know that field.
-func (g *Query) withOmitted(ack live.Ack) live.Ack {
-	g.reportedOmitted = g.omittedGroups()
-	if ack.OmittedGroups = g.reportedOmitted; ack.OmittedGroups > 0 {
+func (q *Query) withOmitted(ack live.Ack) live.Ack {
+	q.reportedOmitted = q.omittedGroups()
+	if ack.OmittedGroups = q.reportedOmitted; ack.OmittedGroups > 0 {
 		ack.Warnings = append(ack.Warnings, fmt.Sprintf("this live query follows the %d groups "+
 			"that were active last (live.groups) and omits %d more; leave groups that you don't "+
-			"use, or subscribe to them separately", g.env.MaxGroups, ack.OmittedGroups))
+			"use, or subscribe to them separately", q.env.MaxGroups, ack.OmittedGroups))
 	}
 	return ack
 }

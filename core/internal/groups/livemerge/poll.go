@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	partsAtOnce  = 64      // that one Poll asks
-	pollMost     = 32      // messages per poll of the anchor
-	defaultBatch = 1000    // rows of a batch, where nobody says how many
-	batchBytes   = 1 << 20 // what a batch may have, beside the last rows of it
+	maxPartsPerPoll   = 64      // that one Poll asks
+	maxAnchorMessages = 32      // messages per poll of the anchor
+	defaultBatch      = 1000    // rows of a batch, where nobody says how many
+	batchBytes        = 1 << 20 // what a batch may have, beside the last rows of it
 )
 
 // Poll implements live.Follower.
-func (g *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
-	msgs, end, err := g.pollAnchor(ctx)
+func (q *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
+	msgs, end, err := q.pollAnchor(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	msgs, g.first = append(g.first, msgs...), nil
-	if end == nil && g.anchor.Regrouped() {
-		g.regroup()
+	msgs, q.preamble = append(q.preamble, msgs...), nil
+	if end == nil && q.anchor.Regrouped() {
+		q.openNewParts()
 	}
-	g.mu.Lock()
-	waiting, failed, opened, gone := g.waiting, g.failed, g.opened, g.gone
+	q.mu.Lock()
+	awaitsNext, failed, opened, lostGroups := q.awaitsNext, q.failed, q.opened, q.lostGroups
 	if opened {
-		g.gone = nil
+		q.lostGroups = nil
 	}
-	g.mu.Unlock()
+	q.mu.Unlock()
 	if end == nil && failed != nil {
 		end = &live.Ended{Reason: live.Failed, Err: fault.From(failed)}
 	}
@@ -42,48 +42,48 @@ func (g *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more b
 		return msgs, false, nil
 	}
 	before := len(msgs)
-	for _, id := range gone {
-		msgs = g.left(&followed{group: id, shown: true}, msgs)
+	for _, id := range lostGroups {
+		msgs = q.appendLeave(&part{group: id, hasSentRows: true}, msgs)
 	}
-	for range partsAtOnce {
-		if end != nil || waiting || g.full() || len(msgs) >= max(most, 1) {
+	for range maxPartsPerPoll {
+		if end != nil || awaitsNext || q.batchFull() || len(msgs) >= max(most, 1) {
 			break
 		}
-		p := g.next()
+		p := q.nextDue()
 		if p == nil {
 			break
 		}
-		if msgs, end, err = g.pollPart(ctx, p, msgs, most); err != nil {
-			g.wake(p)
+		if msgs, end, err = q.pollPart(ctx, p, msgs, most); err != nil {
+			q.wake(p)
 			end = nil
 			break // ctx has ended, which the next call says
 		}
 	}
-	if err := g.chargeWaitingRows(); err != nil && end == nil {
+	if err := q.chargeWaitingRows(); err != nil && end == nil {
 		end = &live.Ended{Reason: live.Failed, Err: err}
 	}
 	if end != nil {
-		if cursor := g.tell(); !g.snapshot { // a partial snapshot can't be resumed
+		if cursor := q.updateCursor(); !q.inSnapshot { // a partial snapshot can't be resumed
 			end.Groups = cursor
 		}
-		g.release(live.Unsubscribed)
+		q.release(live.Unsubscribed)
 		return append(msgs, *end), false, nil
 	}
-	g.mu.Lock()
-	read, omitted := g.unread == 0, g.omitted
-	g.mu.Unlock()
-	g.regrouped = g.regrouped || omitted != g.reportedOmitted
-	g.cursorDue = g.cursorDue || slices.ContainsFunc(msgs[before:], needsCursor)
-	more = g.more()
+	q.mu.Lock()
+	read, omitted := q.loading == 0, q.omitted
+	q.mu.Unlock()
+	q.regrouped = q.regrouped || omitted != q.reportedOmitted
+	q.cursorDue = q.cursorDue || slices.ContainsFunc(msgs[before:], needsCursor)
+	more = q.hasDue()
 	switch {
-	case waiting:
+	case awaitsNext:
 		return msgs, false, nil
-	case g.snapshot && (read || g.full()):
-		return append(msgs, g.nextBatch(read)), !g.snapshot, nil
-	case !g.snapshot && !more && g.amid == nil && (g.cursorDue || g.regrouped):
-		msgs = append(msgs, live.Progress{Groups: g.tell(), Regrouped: g.regrouped,
+	case q.inSnapshot && (read || q.batchFull()):
+		return append(msgs, q.nextBatch(read)), !q.inSnapshot, nil
+	case !q.inSnapshot && !more && q.midCommit == nil && (q.cursorDue || q.regrouped):
+		msgs = append(msgs, live.Progress{Groups: q.updateCursor(), Regrouped: q.regrouped,
 			OmittedGroups: omitted})
-		g.cursorDue, g.regrouped, g.reportedOmitted = false, false, omitted
+		q.cursorDue, q.regrouped, q.reportedOmitted = false, false, omitted
 	}
 	return msgs, more, nil
 }
@@ -96,17 +96,17 @@ func needsCursor(m live.Message) bool {
 }
 
 // full reports whether the next batch of the snapshot has its size.
-func (g *Query) full() bool {
-	return g.snapshot && (len(g.rows) >= g.batch || g.size >= batchBytes)
+func (q *Query) batchFull() bool {
+	return q.inSnapshot && (len(q.rows) >= q.batchSize || q.size >= batchBytes)
 }
 
 // chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
-func (g *Query) chargeWaitingRows() error {
-	size := RowsSize(g.rows)
-	if g.amid != nil && g.amid.last != nil {
-		size += RowsSize(g.amid.last.Rows)
+func (q *Query) chargeWaitingRows() error {
+	size := RowsSize(q.rows)
+	if q.midCommit != nil && q.midCommit.lastEntering != nil {
+		size += RowsSize(q.midCommit.lastEntering.Rows)
 	}
-	return g.memory.Resize(size)
+	return q.memory.Resize(size)
 }
 
 // RowsSize returns the memory that the values of rows use, in bytes.
@@ -120,19 +120,19 @@ func RowsSize(rows [][]value.Value) (size int64) {
 }
 
 // pollAnchor returns what the anchor tells of the query as a whole, and its end.
-func (g *Query) pollAnchor(ctx context.Context) (
+func (q *Query) pollAnchor(ctx context.Context) (
 	msgs []live.Message, end *live.Ended, err error,
 ) {
 	for more := true; more; {
 		var some []live.Message
-		if some, more, err = g.anchor.Poll(ctx, pollMost); err != nil {
+		if some, more, err = q.anchor.Poll(ctx, maxAnchorMessages); err != nil {
 			return nil, nil, err
 		}
 		for _, m := range some {
 			switch m := m.(type) {
 			case live.Ack:
-				g.batch = m.BatchSize
-				msgs = append(msgs, g.withOmitted(m))
+				q.batchSize = m.BatchSize
+				msgs = append(msgs, q.withOmitted(m))
 			case live.Schema:
 				msgs = append(msgs, m)
 			case live.Ended:
@@ -141,132 +141,132 @@ func (g *Query) pollAnchor(ctx context.Context) (
 			default:
 				continue
 			}
-			g.mu.Lock()
-			g.known.Note(m)
-			g.mu.Unlock()
+			q.mu.Lock()
+			q.known.Note(m)
+			q.mu.Unlock()
 		}
 	}
 	return msgs, nil, nil
 }
 
 // pollPart appends what a part tells, and returns an end that is that of the whole.
-func (g *Query) pollPart(ctx context.Context, p *followed, msgs []live.Message, most int) (
+func (q *Query) pollPart(ctx context.Context, p *part, msgs []live.Message, most int) (
 	_ []live.Message, end *live.Ended, err error,
 ) {
-	if g.snapshot && p.loaded {
-		g.hold(p)
+	if q.inSnapshot && p.loaded {
+		q.hold(p)
 		return msgs, nil, nil
 	}
 	before, more := len(msgs), len(p.msgs) > 0
 	if !more {
-		if p.msgs, more, err = p.source.Poll(g.withReadAhead(ctx, p), most); err != nil {
+		if p.msgs, more, err = p.source.Poll(q.withReadAhead(ctx, p), most); err != nil {
 			return msgs, nil, err
 		}
 	}
 	if more {
-		defer g.wake(p)
+		defer q.wake(p)
 	}
 	for len(p.msgs) > 0 {
 		m := p.msgs[0]
 		switch m.(type) {
 		case live.Resync, live.Ended:
-			if g.snapshot && p.shown { // its rows are in the snapshot, and go behind it
-				g.loaded(p)
+			if q.inSnapshot && p.hasSentRows { // its rows are in the snapshot, and go behind it
+				q.markLoaded(p)
 			}
 		}
-		if g.snapshot && p.loaded {
-			g.hold(p)
+		if q.inSnapshot && p.loaded {
+			q.hold(p)
 			return msgs, nil, nil
 		}
 		p.msgs = p.msgs[1:]
-		if msgs, end = g.take(p, m, msgs); end != nil {
+		if msgs, end = q.mergeMessage(p, m, msgs); end != nil {
 			return msgs, end, nil
 		}
 		p.known.Note(m)
 	}
 	if len(msgs) > before {
-		g.amid = nil
+		q.midCommit = nil
 		if c, ok := msgs[len(msgs)-1].(live.Changed); ok && !c.Commit {
-			g.amid = p
+			q.midCommit = p
 		}
 	}
 	return msgs, nil, nil
 }
 
 // hold has a part wait for the end of the snapshot.
-func (g *Query) hold(p *followed) {
+func (q *Query) hold(p *part) {
 	if !p.held {
-		p.held, g.held = true, append(g.held, p)
+		p.held, q.held = true, append(q.held, p)
 	}
 }
 
 // loaded notes that the snapshot of a part was taken.
-func (g *Query) loaded(p *followed) {
+func (q *Query) markLoaded(p *part) {
 	if p.loaded {
 		return
 	}
-	p.loaded, p.entering, g.regrouped = true, false, true
-	g.mu.Lock()
-	g.unread--
-	g.mu.Unlock()
+	p.loaded, p.entering, q.regrouped = true, false, true
+	q.mu.Lock()
+	q.loading--
+	q.mu.Unlock()
 }
 
 // take appends what a message of a part is for the whole.
-func (g *Query) take(p *followed, m live.Message, msgs []live.Message) (
+func (q *Query) mergeMessage(p *part, m live.Message, msgs []live.Message) (
 	_ []live.Message, end *live.Ended,
 ) {
 	switch m := m.(type) {
 	case live.Batch:
-		if g.snapshot && len(m.Rows) > 0 && !sameColumns(p.source.Columns(), g.Columns()) {
+		if q.inSnapshot && len(m.Rows) > 0 && !sameColumns(p.source.Columns(), q.Columns()) {
 			// The table was altered, and only one of the two nodes knows it yet.
 			return msgs, &live.Ended{Reason: live.SchemaChanged}
 		}
-		p.shown = p.shown || len(m.Rows) > 0
-		if g.snapshot {
-			g.rows = append(g.rows, m.Rows...)
+		p.hasSentRows = p.hasSentRows || len(m.Rows) > 0
+		if q.inSnapshot {
+			q.rows = append(q.rows, m.Rows...)
 			for _, row := range m.Rows {
 				for i := range row {
-					g.size += row[i].Size()
+					q.size += row[i].Size()
 				}
 			}
 		} else {
-			if len(m.Rows) > 0 && !p.loaded && p.last == nil && !p.entering {
+			if len(m.Rows) > 0 && !p.loaded && p.lastEntering == nil && !p.entering {
 				// Who has a part of the group only learns so first.
 				p.entering = true
-				msgs = append(msgs, live.Progress{Groups: g.tell(), OmittedGroups: g.omittedGroups()})
+				msgs = append(msgs, live.Progress{Groups: q.updateCursor(), OmittedGroups: q.omittedGroups()})
 			}
-			msgs = p.enter(m, msgs)
+			msgs = p.appendEntering(m, msgs)
 		}
 		if m.Status == live.Ready {
-			g.loaded(p)
+			q.markLoaded(p)
 		} else {
 			p.source.NextBatch()
 		}
 	case live.Changed:
-		p.shown, msgs = true, append(msgs, m)
+		p.hasSentRows, msgs = true, append(msgs, m)
 	case live.Resync:
-		msgs = g.left(p, msgs)
+		msgs = q.appendLeave(p, msgs)
 		if p.loaded {
 			p.loaded = false
-			g.mu.Lock()
-			g.unread++
-			g.mu.Unlock()
+			q.mu.Lock()
+			q.loading++
+			q.mu.Unlock()
 		}
 	case live.Ended:
 		left := m.Reason == live.Revoked || fault.Is(m.Err, fault.GroupNotFound)
-		if !left && m.Reason != live.Unsubscribed && !g.omitFailed(p, m) {
+		if !left && m.Reason != live.Unsubscribed && !q.omitFailed(p, m) {
 			return msgs, &live.Ended{Reason: m.Reason, Err: m.Err}
 		}
-		msgs = g.left(p, msgs)
-		g.loaded(p)
-		g.regrouped = true
-		g.mu.Lock()
-		delete(g.parts, p.group)
-		g.mu.Unlock()
-		if g.amid == p {
-			g.amid = nil
+		msgs = q.appendLeave(p, msgs)
+		q.markLoaded(p)
+		q.regrouped = true
+		q.mu.Lock()
+		delete(q.parts, p.group)
+		q.mu.Unlock()
+		if q.midCommit == p {
+			q.midCommit = nil
 		}
-		g.regroup() // the user may belong to the group again
+		q.openNewParts() // the user may belong to the group again
 	}
 	return msgs, nil
 }
@@ -279,19 +279,19 @@ func sameColumns(a, b []result.Column) bool {
 
 // enter tells of the rows of a batch as changes. The last of all of them ends the commit, and has
 // the seq up to which the rows were read.
-func (p *followed) enter(b live.Batch, msgs []live.Message) []live.Message {
+func (p *part) appendEntering(b live.Batch, msgs []live.Message) []live.Message {
 	for _, row := range b.Rows {
-		if p.last != nil {
-			msgs = append(msgs, live.Changed{Event: p.last})
+		if p.lastEntering != nil {
+			msgs = append(msgs, live.Changed{Event: p.lastEntering})
 		}
-		p.last = &live.Event{Type: live.Insert, Reason: live.Enter, Columns: p.source.Columns(),
+		p.lastEntering = &live.Event{Type: live.Insert, Reason: live.Enter, Columns: p.source.Columns(),
 			Rows: [][]value.Value{row}}
-		p.last.OfRow()
+		p.lastEntering.OfRow()
 	}
-	if b.Status == live.Ready && p.last != nil {
-		p.last.Seq, p.last.Commit = b.LastSeq, true
-		msgs = append(msgs, live.Changed{Event: p.last})
-		p.last = nil
+	if b.Status == live.Ready && p.lastEntering != nil {
+		p.lastEntering.Seq, p.lastEntering.Commit = b.LastSeq, true
+		msgs = append(msgs, live.Changed{Event: p.lastEntering})
+		p.lastEntering = nil
 	}
 	return msgs
 }
@@ -302,11 +302,11 @@ var ownerColumn = []result.Column{
 }
 
 // left tells that the rows of a group are none of the result any more.
-func (g *Query) left(p *followed, msgs []live.Message) []live.Message {
-	if p.last = nil; !p.shown {
+func (q *Query) appendLeave(p *part, msgs []live.Message) []live.Message {
+	if p.lastEntering = nil; !p.hasSentRows {
 		return msgs
 	}
-	p.shown = false
+	p.hasSentRows = false
 	e := &live.Event{Type: live.Delete, Reason: live.Leave, OldColumns: ownerColumn,
 		Old: [][]value.Value{{value.NewText(string(p.group))}}, Seq: p.known.Cursor, Commit: true}
 	e.OfRow()
@@ -314,126 +314,126 @@ func (g *Query) left(p *followed, msgs []live.Message) []live.Message {
 }
 
 // nextBatch returns the next batch of the snapshot, the last one when all was read and fits.
-func (g *Query) nextBatch(read bool) live.Batch {
-	n := min(len(g.rows), g.batch)
-	b := live.Batch{Rows: g.rows[:n:n], Num: g.number, HasMore: true, Status: live.LoadingBatch}
-	if g.number == 0 {
+func (q *Query) nextBatch(read bool) live.Batch {
+	n := min(len(q.rows), q.batchSize)
+	b := live.Batch{Rows: q.rows[:n:n], Num: q.batchNum, HasMore: true, Status: live.LoadingBatch}
+	if q.batchNum == 0 {
 		b.Status = live.Loading
 	}
-	g.number++
-	g.rows, g.size = slices.Clone(g.rows[n:]), 0 // a copy, which does not keep the rows of b
-	g.memory.Set(RowsSize(g.rows))
-	if !read || len(g.rows) > 0 {
-		g.mu.Lock()
-		g.waiting = true
-		g.mu.Unlock()
+	q.batchNum++
+	q.rows, q.size = slices.Clone(q.rows[n:]), 0 // a copy, which does not keep the rows of b
+	q.memory.Set(RowsSize(q.rows))
+	if !read || len(q.rows) > 0 {
+		q.mu.Lock()
+		q.awaitsNext = true
+		q.mu.Unlock()
 		return b
 	}
 	b.HasMore, b.Status = false, live.Ready
-	held := g.held
-	g.snapshot, g.held, g.rows, g.regrouped = false, nil, nil, false
-	b.Groups = g.tell()
+	held := q.held
+	q.inSnapshot, q.held, q.rows, q.regrouped = false, nil, nil, false
+	b.Groups = q.updateCursor()
 	for _, p := range held {
 		p.held = false
-		g.wake(p)
+		q.wake(p)
 	}
 	return b
 }
 
 // tell returns the cursor behind all that was told, and notes that it is told.
-func (g *Query) tell() string {
-	g.mu.Lock()
-	parts := make([]*followed, 0, len(g.parts))
-	for _, p := range g.parts {
+func (q *Query) updateCursor() string {
+	q.mu.Lock()
+	parts := make([]*part, 0, len(q.parts))
+	for _, p := range q.parts {
 		parts = append(parts, p)
 	}
-	g.mu.Unlock()
-	var at place
-	layout := g.env.Layout()
+	q.mu.Unlock()
+	var at mergedCursor
+	layout := q.env.Layout()
 	for _, p := range parts {
-		seq, all := g.env.Settled(p.source)
+		seq, all := q.env.Settled(p.source)
 		switch {
-		case !p.loaded && (p.entering || p.shown):
-			at.addApart(p.group, p.since, 0)
+		case !p.loaded && (p.entering || p.hasSentRows):
+			at.addPerGroup(p.group, p.since, 0)
 		case !p.loaded:
 		case all && len(p.msgs) == 0:
 			p.known.Cursor = seq
 			if s := p.source.Shard(); s == layout.Of(p.group.Owner()) {
 				at.add(p.group, p.since, s, seq)
 			} else { // it is on its way to a new shard
-				at.addApart(p.group, p.since, seq)
+				at.addPerGroup(p.group, p.since, seq)
 			}
 		default:
-			at.addApart(p.group, p.since, p.known.Cursor)
+			at.addPerGroup(p.group, p.since, p.known.Cursor)
 		}
 	}
 	cursor := at.String()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.known.Groups, g.known.Part = cursor, g.snapshot
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.known.Groups, q.known.Part = cursor, q.inSnapshot
 	return cursor
 }
 
 // Progress implements live.Follower.
-func (g *Query) Progress() (live.Progress, bool) {
-	g.mu.Lock()
-	quiet, before := !g.snapshot && len(g.due) == 0, g.known.Groups
-	g.mu.Unlock()
+func (q *Query) Progress() (live.Progress, bool) {
+	q.mu.Lock()
+	quiet, before := !q.inSnapshot && len(q.due) == 0, q.known.Groups
+	q.mu.Unlock()
 	if !quiet {
 		return live.Progress{}, false
 	}
-	cursor := g.tell()
-	return live.Progress{Groups: cursor, OmittedGroups: g.omittedGroups()}, cursor != before
+	cursor := q.updateCursor()
+	return live.Progress{Groups: cursor, OmittedGroups: q.omittedGroups()}, cursor != before
 }
 
 // NextBatch implements live.Follower.
-func (g *Query) NextBatch() {
-	g.mu.Lock()
-	asked := g.waiting
-	g.waiting = false
-	g.mu.Unlock()
+func (q *Query) NextBatch() {
+	q.mu.Lock()
+	asked := q.awaitsNext
+	q.awaitsNext = false
+	q.mu.Unlock()
 	if asked {
-		g.notify()
+		q.notify()
 	}
 }
 
 // Close implements live.Follower.
-func (g *Query) Close(why live.EndReason) { g.release(why) }
+func (q *Query) Close(why live.EndReason) { q.release(why) }
 
 // release ends all that is followed.
-func (g *Query) release(why live.EndReason) {
-	g.anchor.Close(why)
-	g.cancel()
-	g.memory.Close()
-	g.mu.Lock()
+func (q *Query) release(why live.EndReason) {
+	q.anchor.Close(why)
+	q.cancel()
+	q.memory.Close()
+	q.mu.Lock()
 	var open []*live.Subscription
-	for _, p := range g.parts {
+	for _, p := range q.parts {
 		open = append(open, p.source)
 	}
-	g.mu.Unlock()
+	q.mu.Unlock()
 	for _, s := range open {
 		s.Close(why)
 	}
 }
 
 // Known implements live.Follower.
-func (g *Query) Known() live.Known {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return live.Known{Version: g.known.Version, Groups: g.known.Groups, Part: g.known.Part}
+func (q *Query) Known() live.Known {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return live.Known{Version: q.known.Version, Groups: q.known.Groups, Part: q.known.Part}
 }
 
 // Info implements live.Follower.
-func (g *Query) Info() live.Info { return g.anchor.Info() }
+func (q *Query) Info() live.Info { return q.anchor.Info() }
 
 // ID implements live.Follower.
-func (g *Query) ID() ident.LiveID { return g.anchor.ID() }
+func (q *Query) ID() ident.LiveID { return q.anchor.ID() }
 
 // Shard implements live.Follower.
-func (g *Query) Shard() ident.ShardID { return g.anchor.Shard() }
+func (q *Query) Shard() ident.ShardID { return q.anchor.Shard() }
 
 // Columns implements live.Follower.
-func (g *Query) Columns() []result.Column { return g.anchor.Columns() }
+func (q *Query) Columns() []result.Column { return q.anchor.Columns() }
 
 // LoadOlder implements live.Follower.
-func (g *Query) LoadOlder(count int) error { return g.anchor.LoadOlder(count) }
+func (q *Query) LoadOlder(count int) error { return q.anchor.LoadOlder(count) }

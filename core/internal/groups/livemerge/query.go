@@ -56,32 +56,32 @@ type Query struct {
 	ctx    context.Context // of opening parts
 	cancel context.CancelFunc
 
-	mu      sync.Mutex
-	parts   map[ident.GroupID]*followed
-	due     []*followed     // that may have something to tell, each once
-	gone    []ident.GroupID // that were left while the live query was not open
-	opening bool            // a goroutine opens parts
-	opened  bool            // those of all groups that there were at first
-	again   bool            // the list of groups has changed meanwhile
-	failed  error           // of opening them
-	waiting bool            // for NextBatch
+	mu            sync.Mutex
+	parts         map[ident.GroupID]*part
+	due           []*part         // that may have something to tell, each once
+	lostGroups    []ident.GroupID // that were left while the live query was not open
+	opening       bool            // a goroutine opens parts
+	opened        bool            // those of all groups that there were at first
+	groupsChanged bool            // the list of groups has changed meanwhile
+	failed        error           // of opening them
+	awaitsNext    bool            // for NextBatch
 
-	unread int // parts of which the snapshot is not taken
-	known  live.Known
+	loading int // parts of which the snapshot is not taken
+	known   live.Known
 
 	omitted      int                         // groups of the user that are not followed
 	failedGroups map[ident.GroupID]time.Time // omitted by omitFailed, with the times of joining
 
 	// Of who polls.
-	first     []live.Message // what comes first
-	snapshot  bool           // is told, until all groups have been read that there were
-	batch     int            // most rows of one
-	number    int            // of the next batch
-	rows      [][]value.Value
-	size      int         // of rows, in bytes
-	held      []*followed // that are due behind the snapshot
-	amid      *followed   // is in the middle of a commit, which is told first
-	regrouped bool        // the cursor is to be told, of other groups than before
+	preamble   []live.Message // what comes first
+	inSnapshot bool           // is told, until all groups have been read that there were
+	batchSize  int            // most rows of one
+	batchNum   int            // of the next batch
+	rows       [][]value.Value
+	size       int     // of rows, in bytes
+	held       []*part // that are due behind the snapshot
+	midCommit  *part   // is in the middle of a commit, which is told first
+	regrouped  bool    // the cursor is to be told, of other groups than before
 
 	window *readahead.Window // see withReadAhead
 	memory memory.Account    // of the rows that wait for a later Poll
@@ -93,7 +93,7 @@ type Query struct {
 var _ live.Follower = (*Query)(nil)
 
 // followed is what is followed in one group.
-type followed struct {
+type part struct {
 	group  ident.GroupID
 	since  time.Time // the user has belonged to it
 	queued bool      // is in due
@@ -102,12 +102,12 @@ type followed struct {
 	untrusted bool // when it was opened; see exec.Subscription
 
 	// Of who polls.
-	msgs   []live.Message // polled, and not taken yet
-	known  live.Known     // of what was taken
-	loaded bool           // all of its snapshot was taken, or it resumed
-	shown  bool           // the subscriber may have rows of it
-	held   bool           // it is in Query.held
-	last   *live.Event    // of the rows that enter, until it is known whether there are more
+	msgs         []live.Message // polled, and not taken yet
+	known        live.Known     // of what was taken
+	loaded       bool           // all of its snapshot was taken, or it resumed
+	hasSentRows  bool           // the subscriber may have rows of it
+	held         bool           // it is in Query.held
+	lastEntering *live.Event    // of the rows that enter, until it is known whether there are more
 	// entering says that rows of the group enter, of which some may have been told.
 	entering bool
 }
@@ -118,23 +118,23 @@ func Open(ctx context.Context, env Env, sub exec.Subscription, anchor *live.Subs
 	*Query, error,
 ) {
 	id, _ := anchor.Info().User.Group()
-	g := &Query{env: env, sub: sub, user: ident.UserID(id), anchor: anchor,
-		parts: make(map[ident.GroupID]*followed), snapshot: true, opening: true,
-		batch:        cmp.Or(sub.Options.BatchSize, defaultBatch),
+	q := &Query{env: env, sub: sub, user: ident.UserID(id), anchor: anchor,
+		parts: make(map[ident.GroupID]*part), inSnapshot: true, opening: true,
+		batchSize:    cmp.Or(sub.Options.BatchSize, defaultBatch),
 		failedGroups: make(map[ident.GroupID]time.Time)}
-	g.memory.Open(env.Memory, env.Payer)
+	q.memory.Open(env.Memory, env.Payer)
 	if sub.Known != nil {
-		g.known = *sub.Known
+		q.known = *sub.Known
 	}
-	chosen, err := g.selectGroups(ctx)
+	chosen, err := q.selectGroups(ctx)
 	if err == nil {
-		var from *place
-		if from, err = g.begin(ctx, chosen.joined); err == nil {
-			g.ctx, g.cancel = context.WithCancel(env.Life)
-			if err = env.Go(func() { g.open(chosen, from) }); err == nil {
-				return g, nil
+		var from *mergedCursor
+		if from, err = q.resumePoint(ctx, chosen.joined); err == nil {
+			q.ctx, q.cancel = context.WithCancel(env.Life)
+			if err = env.Go(func() { q.openParts(chosen, from) }); err == nil {
+				return q, nil
 			}
-			g.cancel()
+			q.cancel()
 		}
 	}
 	anchor.Close(live.Unsubscribed)
@@ -143,87 +143,87 @@ func Open(ctx context.Context, env Env, sub exec.Subscription, anchor *live.Subs
 
 // begin finds out whether the live query goes on behind a cursor, and says what comes first. from
 // is nil where it begins with a snapshot.
-func (g *Query) begin(ctx context.Context, joined map[ident.GroupID]time.Time) (
-	from *place, err error,
+func (q *Query) resumePoint(ctx context.Context, joined map[ident.GroupID]time.Time) (
+	from *mergedCursor, err error,
 ) {
-	had, cursor := g.known.Version, g.sub.Options.Groups
+	had, cursor := q.known.Version, q.sub.Options.Groups
 	if had != 0 {
-		cursor = g.known.Groups
+		cursor = q.known.Groups
 	}
 	var end *live.Ended
-	if g.first, end, err = g.pollAnchor(ctx); err != nil || end != nil {
+	if q.preamble, end, err = q.pollAnchor(ctx); err != nil || end != nil {
 		return nil, err // the next Poll meets the end again
 	}
 	why := live.StateNotKept
-	if changed := len(g.first) > 0 && had != 0; changed {
+	if changed := len(q.preamble) > 0 && had != 0; changed {
 		why = live.RowsChanged
-	} else if p, ok := readPlace(cursor); ok && !g.known.Part && p.holds(joined) {
-		g.snapshot = false
+	} else if p, ok := parseCursor(cursor); ok && !q.known.Part && p.matches(joined) {
+		q.inSnapshot = false
 		return &p, nil
 	}
-	if cursor != "" || g.sub.Options.From != nil || had != 0 && g.known.Part {
-		g.first = append(g.first, live.Resync{Reason: why})
+	if cursor != "" || q.sub.Options.From != nil || had != 0 && q.known.Part {
+		q.preamble = append(q.preamble, live.Resync{Reason: why})
 	}
 	return nil, nil
 }
 
 // joinTime is how long who is being added to a group is waited for to be a member: the list of
 // the user has the group a moment earlier.
-const joinTime = 10 * time.Second
+const joinGrace = 10 * time.Second
 
 // retryPause is the pause between attempts to open a part.
 const retryPause = 100 * time.Millisecond
 
 // open opens the parts of groups that have none, until the list of groups does not change and is
 // within the limit. from is where the first of them go on, nil for nowhere.
-func (g *Query) open(chosen selection, from *place) {
+func (q *Query) openParts(chosen selection, from *mergedCursor) {
 	for {
 		late := false
-		g.closeOmitted(chosen)
-		trusted := g.trustedAmongNew(chosen)
+		q.closeOmitted(chosen)
+		trusted := q.trustedAmongNew(chosen)
 		unavailable := make(map[ident.ShardID]error) // is waited for once, not for each group
 		for id, since := range chosen.joined {
-			shard := g.env.Layout().Of(id.Owner())
+			shard := q.env.Layout().Of(id.Owner())
 			err := unavailable[shard]
 			if err == nil {
-				err = g.join(id, since, from, trusted[id])
+				err = q.openPart(id, since, from, trusted[id])
 			}
 			omit := !trusted[id] && fault.Is(err, fault.SubscriptionLimit)
 			if omit {
-				g.omit(id, since)
+				q.omit(id, since)
 			}
 			switch {
 			case err == nil:
 				continue
 			case omit, fault.Is(err, fault.GroupNotFound):
 				// The next selection counts the group as omitted.
-				late = late || omit || time.Since(since) < joinTime
+				late = late || omit || time.Since(since) < joinGrace
 			case fault.CodeOf(err).Info().Retryable && !fault.Is(err, fault.SubscriptionLimit) &&
-				g.ctx.Err() == nil:
+				q.ctx.Err() == nil:
 				late, unavailable[shard] = true, err
 			default:
-				g.fail(err)
+				q.fail(err)
 				return
 			}
 			if from != nil { // the subscriber may have rows of it, which a later part sends again
-				g.mu.Lock()
-				g.gone = append(g.gone, id)
-				g.mu.Unlock()
+				q.mu.Lock()
+				q.lostGroups = append(q.lostGroups, id)
+				q.mu.Unlock()
 			}
 		}
-		g.mu.Lock()
-		goOn := (late || g.again || chosen.pause > 0) && g.ctx.Err() == nil
-		g.opened, g.opening, g.again = true, goOn, false
-		g.mu.Unlock()
-		g.notify()
+		q.mu.Lock()
+		goOn := (late || q.groupsChanged || chosen.pause > 0) && q.ctx.Err() == nil
+		q.opened, q.opening, q.groupsChanged = true, goOn, false
+		q.mu.Unlock()
+		q.notify()
 		if !goOn {
 			return
 		}
 		if late || chosen.pause > 0 {
-			_ = retry.Sleep(g.ctx, max(retryPause, chosen.pause)) // closing only ends the wait early
+			_ = retry.Sleep(q.ctx, max(retryPause, chosen.pause)) // closing only ends the wait early
 		}
 		var ok bool
-		if chosen, ok = g.reselect(); !ok {
+		if chosen, ok = q.reselect(); !ok {
 			return
 		}
 		from = nil
@@ -232,119 +232,121 @@ func (g *Query) open(chosen selection, from *place) {
 
 // reselect selects the groups again, and retries while a shard is unavailable. The open parts go on
 // meanwhile. It returns false if the live query has failed or was closed.
-func (g *Query) reselect() (selection, bool) {
+func (q *Query) reselect() (selection, bool) {
 	for {
-		chosen, err := g.selectGroups(g.ctx)
+		chosen, err := q.selectGroups(q.ctx)
 		if err == nil {
 			return chosen, true
 		}
-		if !fault.CodeOf(err).Info().Retryable || retry.Sleep(g.ctx, minChoicePause) != nil {
-			g.fail(err)
+		if !fault.CodeOf(err).Info().Retryable || retry.Sleep(q.ctx, minChoicePause) != nil {
+			q.fail(err)
 			return selection{}, false
 		}
 	}
 }
 
 // join opens the part of a group, unless there is one.
-func (g *Query) join(id ident.GroupID, since time.Time, from *place, trusted bool) error {
-	g.mu.Lock()
-	known := g.parts[id] != nil
-	g.mu.Unlock()
-	if known || g.ctx.Err() != nil {
+func (q *Query) openPart(
+	id ident.GroupID, since time.Time, from *mergedCursor, trusted bool,
+) error {
+	q.mu.Lock()
+	known := q.parts[id] != nil
+	q.mu.Unlock()
+	if known || q.ctx.Err() != nil {
 		return nil
 	}
-	p := &followed{group: id, since: since, untrusted: !trusted}
-	sub := g.sub
+	p := &part{group: id, since: since, untrusted: !trusted}
+	sub := q.sub
 	sub.Untrusted = p.untrusted
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
-	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
+	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { q.wake(p) }
 	if from != nil {
-		seq, ok := from.of(id, since, from.shardOf(id, g.env.Layout()))
+		seq, ok := from.seqOf(id, since, from.shardOf(id, q.env.Layout()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
 		} else { // a part of it may have been told
 			p.msgs = []live.Message{live.Resync{}}
 		}
-		p.shown = true
+		p.hasSentRows = true
 	}
-	source, err := g.env.Subscribe(g.ctx, sub)
+	source, err := q.env.Subscribe(q.ctx, sub)
 	if err != nil {
 		return err
 	}
-	g.mu.Lock()
-	p.source, g.parts[id] = source, p
+	q.mu.Lock()
+	p.source, q.parts[id] = source, p
 	if !p.loaded {
-		g.unread++
+		q.loading++
 	}
-	closed := g.ctx.Err() != nil
-	g.mu.Unlock()
+	closed := q.ctx.Err() != nil
+	q.mu.Unlock()
 	if closed {
 		source.Close(live.Unsubscribed)
 	}
-	g.wake(p)
+	q.wake(p)
 	return nil
 }
 
 // regroup opens the parts of groups that were joined.
-func (g *Query) regroup() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.again = g.opening; g.again {
+func (q *Query) openNewParts() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.groupsChanged = q.opening; q.groupsChanged {
 		return
 	}
-	err := g.env.Go(func() {
-		if chosen, ok := g.reselect(); ok {
-			g.open(chosen, nil)
+	err := q.env.Go(func() {
+		if chosen, ok := q.reselect(); ok {
+			q.openParts(chosen, nil)
 		}
 	})
-	g.opening = err == nil // on shutdown, the anchor ends the query
+	q.opening = err == nil // on shutdown, the anchor ends the query
 }
 
-func (g *Query) notify() {
-	if g.sub.Notify != nil {
-		g.sub.Notify()
+func (q *Query) notify() {
+	if q.sub.Notify != nil {
+		q.sub.Notify()
 	}
 }
 
-func (g *Query) fail(err error) {
-	g.mu.Lock()
-	g.failed, g.opening = errors.Join(g.failed, err), false
-	g.mu.Unlock()
-	g.notify()
+func (q *Query) fail(err error) {
+	q.mu.Lock()
+	q.failed, q.opening = errors.Join(q.failed, err), false
+	q.mu.Unlock()
+	q.notify()
 }
 
 // wake notes that a part may have something to tell.
-func (g *Query) wake(p *followed) {
-	g.mu.Lock()
+func (q *Query) wake(p *part) {
+	q.mu.Lock()
 	first := !p.queued && p.source != nil
 	if first {
-		p.queued, g.due = true, append(g.due, p)
+		p.queued, q.due = true, append(q.due, p)
 	}
-	g.mu.Unlock()
+	q.mu.Unlock()
 	if first {
-		g.notify()
+		q.notify()
 	}
 }
 
 // next takes the part out of due that is to tell now, nil for none.
-func (g *Query) next() *followed {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (q *Query) nextDue() *part {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	at := 0
-	if g.amid != nil {
-		at = slices.Index(g.due, g.amid)
+	if q.midCommit != nil {
+		at = slices.Index(q.due, q.midCommit)
 	}
-	if at < 0 || len(g.due) == 0 {
+	if at < 0 || len(q.due) == 0 {
 		return nil
 	}
-	p := g.due[at]
-	g.due, p.queued = slices.Delete(g.due, at, at+1), false
+	p := q.due[at]
+	q.due, p.queued = slices.Delete(q.due, at, at+1), false
 	return p
 }
 
 // more reports whether next would return a part.
-func (g *Query) more() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.due) > 0 && (g.amid == nil || g.amid.queued)
+func (q *Query) hasDue() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.due) > 0 && (q.midCommit == nil || q.midCommit.queued)
 }

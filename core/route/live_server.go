@@ -16,21 +16,23 @@ import (
 
 const (
 	// pollMost is how many messages of a live query go in one step.
-	pollMost = 32
+	maxPollMessages = 32
 	// progressEvery is how often the cursor moves of who has nothing to be told.
 	progressEvery = 10 * time.Second
 )
 
 // serve opens a live query for another node, and tells of it until it ends, the node hangs up,
 // or the shard is here no more. It is a remote.Handler.
-func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.Step) error) error {
+func (r *Router) serveSubscribe(
+	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
+) error {
 	refuse := func(err error) error {
 		if e := elsewhere(err); e != nil {
 			err = fault.New(fault.NotLeader, "%v; subscribe again", e)
 		}
 		return send(&remote.Step{Value: json.RawMessage("[]"), Error: detail.Encode(err)})
 	}
-	id, sub, err := readSubscription(c)
+	id, sub, err := decodeSubscription(c)
 	if err != nil {
 		return err
 	}
@@ -52,7 +54,7 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 		sub.Notify()
 	}
 	var source *live.Subscription
-	err = r.guarded(func() (err error) {
+	err = r.recoverPanic(func() (err error) {
 		source, err = r.follow(ctx, id, sub, true)
 		return err
 	})
@@ -61,18 +63,18 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 	}
 	defer source.Close(live.Unsubscribed)
 	info := source.Info()
-	r.opened.Store(info.ID, source)
-	defer r.opened.Delete(info.ID)
-	t := &teller{send: send}
+	r.served.Store(info.ID, source)
+	defer r.served.Delete(info.ID)
+	t := &messageEncoder{send: send}
 	t.memory.Open(r.opts.Memory, payerOf(id))
 	defer t.memory.Close()
-	t.push(&told{Kind: kindOpened, Shard: source.Shard(), ID: info.ID, User: info.User,
+	t.push(&messageHeader{Kind: kindOpened, Shard: source.Shard(), ID: info.ID, User: info.User,
 		Table: info.Table, Created: info.Created})
-	return r.guarded(func() error { return t.follow(ctx, source, wake, ask) })
+	return r.recoverPanic(func() error { return t.relay(ctx, source, wake, ask) })
 }
 
 // follow tells of a live query until it ends.
-func (t *teller) follow(
+func (t *messageEncoder) relay(
 	ctx context.Context, source *live.Subscription, wake <-chan struct{}, ask *atomic.Bool,
 ) error {
 	var refused error
@@ -86,7 +88,7 @@ func (t *teller) follow(
 			t.add(m, source.Columns())
 		}
 		if ask.Swap(false) {
-			t.push(&told{Kind: kindAsk})
+			t.push(&messageHeader{Kind: kindAsk})
 		}
 		return cmp.Or(t.flush(), refused)
 	})
@@ -105,7 +107,7 @@ func Follow(ctx context.Context, source *live.Subscription, wake <-chan struct{}
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	for {
-		msgs, more, err := source.Poll(ctx, pollMost)
+		msgs, more, err := source.Poll(ctx, maxPollMessages)
 		if err == nil {
 			err = tell(msgs)
 		}
@@ -135,12 +137,12 @@ func Follow(ctx context.Context, source *live.Subscription, wake <-chan struct{}
 }
 
 // giveMore does what a More of another node asks for. It is a remote.Handler.
-func (r *Router) giveMore(_ context.Context, c *remote.Call, send func(*remote.Step) error) error {
-	var w wanted
+func (r *Router) serveMore(_ context.Context, c *remote.Call, send func(*remote.Step) error) error {
+	var w moreArgs
 	if err := json.Unmarshal(c.Args, &w); err != nil {
 		return malformed(err)
 	}
-	source, ok := r.opened.Load(w.ID)
+	source, ok := r.served.Load(w.ID)
 	var err error
 	switch {
 	case !ok:

@@ -24,8 +24,8 @@ const (
 )
 
 // following are the arguments of funcSubscribe.
-type following struct {
-	asked
+type subscribeArgs struct {
+	requestArgs
 	Peer    string                `json:"peer,omitempty"` // the client's address and port
 	Options live.SubscribeOptions `json:"options"`
 	Whole   bool                  `json:"whole,omitempty"`
@@ -36,16 +36,16 @@ type following struct {
 }
 
 // wanted are the arguments of funcMore: the next batch, or rows behind a window.
-type wanted struct {
+type moreArgs struct {
 	ID    ident.LiveID `json:"id"`
 	Older *int         `json:"older,omitempty"`
 }
 
-func callOfSubscription(id session.Identity, sub *exec.Subscription) (
+func subscribeCall(id session.Identity, sub *exec.Subscription) (
 	*remote.Call, error,
 ) {
-	args, err := json.Marshal(following{
-		asked: asked{
+	args, err := json.Marshal(subscribeArgs{
+		requestArgs: requestArgs{
 			Identity: id, Remote: sub.Remote, Namespace: sub.Namespace, JSONParams: sub.JSONParams,
 		},
 		Peer: sub.Peer, Options: sub.Options, Whole: sub.Whole, Known: sub.Known, Of: sub.Of,
@@ -60,12 +60,12 @@ func callOfSubscription(id session.Identity, sub *exec.Subscription) (
 }
 
 // readSubscription returns what a call of callOfSubscription asks for.
-func readSubscription(c *remote.Call) (id session.Identity, sub exec.Subscription, err error) {
-	id, req, err := read(c)
+func decodeSubscription(c *remote.Call) (id session.Identity, sub exec.Subscription, err error) {
+	id, req, err := decodeRequest(c)
 	if err != nil {
 		return id, sub, err
 	}
-	var a following
+	var a subscribeArgs
 	if err := json.Unmarshal(c.Args, &a); err != nil {
 		return id, sub, malformed(err)
 	}
@@ -81,50 +81,51 @@ func readSubscription(c *remote.Call) (id session.Identity, sub exec.Subscriptio
 func (r *Router) listen(
 	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription, l Listener,
 ) error {
-	if err := r.call(ctx, at, id, sub, l); r.opts.Former == nil || !errors.Is(err, errUnknown) {
+	err := r.callSubscribe(ctx, at, id, sub, l)
+	if r.opts.Former == nil || !errors.Is(err, errUnknownCall) {
 		return err
 	}
 	return r.opts.Former.Follow(ctx, at, id, *sub, l)
 }
 
 // errUnknown says that a node does not know a call.
-var errUnknown = fault.New(fault.Unsupported, "the node runs a different release; upgrade it")
+var errUnknownCall = fault.New(fault.Unsupported, "the node runs a different release; upgrade it")
 
-func (r *Router) call(
+func (r *Router) callSubscribe(
 	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription,
 	l Listener,
 ) error {
-	c, err := callOfSubscription(id, sub)
+	c, err := subscribeCall(id, sub)
 	if err != nil {
 		return err
 	}
-	var said error
-	h := &hearer{shared: &r.changes, state: decodingState{whole: sub.Whole}}
+	var remoteErr error
+	h := &messageDecoder{shared: &r.changes, state: decodingState{whole: sub.Whole}}
 	err = r.opts.Wire.Call(ctx, at, c, func(s *remote.Step) error {
 		switch {
 		case s.Error != nil && s.Value == nil: // not of that function
-			said = errUnknown
+			remoteErr = errUnknownCall
 		case s.Error != nil:
-			said = detail.Decode(s.Error)
+			remoteErr = detail.Decode(s.Error)
 		default:
-			return h.tell(s, l, func(id ident.LiveID) More { return &more{r, at, id} })
+			return h.deliver(s, l, func(id ident.LiveID) More { return &moreClient{r, at, id} })
 		}
-		return said
+		return remoteErr
 	})
 	switch {
-	case said != nil:
-		return said
-	case unknown(err):
-		return errUnknown
+	case remoteErr != nil:
+		return remoteErr
+	case isUnknownCall(err):
+		return errUnknownCall
 	}
 	return err
 }
 
 // tell gives l what a step says.
-func (h *hearer) tell(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
+func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
 	var msgs []live.Message
 	add := func(m live.Message) { msgs = append(msgs, m) }
-	err := h.read(s, add, func(t *told) error {
+	err := h.read(s, add, func(t *messageHeader) error {
 		switch t.Kind {
 		case kindOpened:
 			info := live.Info{ID: t.ID, User: t.User, Table: t.Table, Created: t.Created}
@@ -153,39 +154,39 @@ func (h *hearer) tell(s *remote.Step, l Listener, of func(ident.LiveID) More) er
 const messageOverhead = 64
 
 // more asks a node for more of a live query that it has open. It is a More.
-type more struct {
+type moreClient struct {
 	r  *Router
 	at cluster.Node
 	id ident.LiveID
 }
 
 // moreTime bounds how long a node may take to say that more will come.
-const moreTime = 10 * time.Second
+const moreTimeout = 10 * time.Second
 
 // NextBatch implements More.
-func (m *more) NextBatch() error { return m.ask(nil) }
+func (m *moreClient) NextBatch() error { return m.ask(nil) }
 
 // LoadOlder implements More.
-func (m *more) LoadOlder(count int) error { return m.ask(&count) }
+func (m *moreClient) LoadOlder(count int) error { return m.ask(&count) }
 
-func (m *more) ask(older *int) error {
-	args, err := json.Marshal(wanted{ID: m.id, Older: older})
+func (m *moreClient) ask(older *int) error {
+	args, err := json.Marshal(moreArgs{ID: m.id, Older: older})
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "request more rows of a live query")
 	}
-	ctx, cancel := context.WithTimeout(m.r.ctx, moreTime)
+	ctx, cancel := context.WithTimeout(m.r.ctx, moreTimeout)
 	defer cancel()
-	var said error
+	var remoteErr error
 	done := false
 	err = m.r.opts.Wire.Call(ctx, m.at, &remote.Call{Func: funcMore, Args: args},
 		func(s *remote.Step) error {
 			if done = true; s.Error != nil {
-				said = detail.Decode(s.Error)
+				remoteErr = detail.Decode(s.Error)
 			}
 			return nil
 		})
 	if done {
-		return said
+		return remoteErr
 	}
 	return fault.New(fault.ForwardFailed,
 		"node %d, which serves the live query, is not responding (%v); try again",

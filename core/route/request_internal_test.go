@@ -16,11 +16,11 @@ func TestCall_keepsIDs(t *testing.T) {
 		{Batch: []exec.Query{{SQL: "a", Params: []value.Value{id, text}}, {SQL: "b", Params: []value.Value{text, id}}}},
 	} {
 		for _, name := range []string{funcRequest, funcRun} {
-			c, err := callOf(name, session.Identity{}, &sent)
+			c, err := requestCall(name, session.Identity{}, &sent)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, got, err := read(c); err != nil || !reflect.DeepEqual(got, sent) {
+			if _, got, err := decodeRequest(c); err != nil || !reflect.DeepEqual(got, sent) {
 				t.Errorf("%s: %+v arrived as %+v: %v", name, sent, got, err)
 			}
 		}

@@ -34,7 +34,7 @@ type More interface {
 
 // waitingBytes is how much may wait for who follows a live query of another node, beside one
 // message of any size. All else waits at that node, by the rules that it has for it.
-const waitingBytes = 64 << 10
+const maxQueueBytes = 64 << 10
 
 // stream is a live query that another node has open. It is a live.Follower, and ends with Moved
 // when that node tells no more.
@@ -42,21 +42,21 @@ type stream struct {
 	f      *follower
 	ctx    context.Context // of being told
 	cancel context.CancelFunc
-	begun  chan struct{} // closed when it is open, or err is why it is not
+	opened chan struct{} // closed when it is open, or err is why it is not
 	err    error
 	shard  ident.ShardID
 	more   More
 	memory memory.Account // of the messages in queue, and of those that wait to enter it
 
-	mu      sync.Mutex
-	taken   sync.Cond // there is room, or it has ended
-	info    live.Info
-	queue   []live.Message
-	size    int // of what was in the queue since it was empty
-	known   live.Known
-	columns []result.Column // of what was handed out
-	grown   bool            // a window has more rows than the query says
-	ended   bool            // nothing comes behind the queue
+	mu          sync.Mutex
+	hasRoom     sync.Cond // there is room, or it has ended
+	info        live.Info
+	queue       []live.Message
+	size        int // of what was in the queue since it was empty
+	known       live.Known
+	columns     []result.Column // of what was handed out
+	loadedOlder bool            // a window has more rows than the query says
+	ended       bool            // nothing comes behind the queue
 }
 
 // batchWithColumns is a batch in the queue of a stream, with the columns that the node sent for it.
@@ -75,25 +75,25 @@ var (
 func (f *follower) stream(
 	ctx context.Context, at cluster.Node, id session.Identity, sub exec.Subscription,
 ) (*stream, error) {
-	life, cancel := context.WithCancel(f.life())
-	s := &stream{f: f, ctx: life, cancel: cancel, begun: make(chan struct{}), columns: f.Columns()}
-	s.taken.L = &s.mu
+	life, cancel := context.WithCancel(f.lifetime())
+	s := &stream{f: f, ctx: life, cancel: cancel, opened: make(chan struct{}), columns: f.Columns()}
+	s.hasRoom.L = &s.mu
 	s.memory.Open(f.r.opts.Memory, payerOf(id))
 	context.AfterFunc(life, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.taken.Broadcast()
+		s.hasRoom.Broadcast()
 	})
 	if sub.Known != nil {
 		s.known = *sub.Known
 	}
 	s.info = live.Info{Peer: sub.Peer, Owner: id.Caller, Query: sub.SQL, Policy: sub.Options.Policy}
-	if err := f.r.begin(func() { s.end(f.r.listen(life, at, id, &sub, s)) }); err != nil {
+	if err := f.r.spawn(func() { s.end(f.r.listen(life, at, id, &sub, s)) }); err != nil {
 		cancel()
 		return nil, err
 	}
 	select {
-	case <-s.begun:
+	case <-s.opened:
 	case <-ctx.Done():
 		cancel()
 		s.memory.Close()
@@ -113,7 +113,7 @@ func (s *stream) Opened(i live.Info, shard ident.ShardID, more More) {
 	s.info.State = i.State
 	s.mu.Unlock()
 	s.shard, s.more = shard, more
-	close(s.begun)
+	close(s.opened)
 }
 
 // Asked implements Listener.
@@ -130,8 +130,8 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 		defer s.cancel()
 	}
 	s.mu.Lock()
-	for !s.ended && s.ctx.Err() == nil && len(s.queue) > 0 && s.size+size > waitingBytes {
-		s.taken.Wait()
+	for !s.ended && s.ctx.Err() == nil && len(s.queue) > 0 && s.size+size > maxQueueBytes {
+		s.hasRoom.Wait()
 	}
 	if !s.ended && s.ctx.Err() == nil {
 		s.size += size
@@ -154,12 +154,12 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 func (s *stream) end(err error) {
 	defer s.cancel()
 	select {
-	case <-s.begun:
+	case <-s.opened:
 	default:
 		if s.err = err; err == nil {
-			s.err = errCut
+			s.err = errIncomplete
 		}
-		close(s.begun)
+		close(s.opened)
 		return
 	}
 	s.mu.Lock()
@@ -206,17 +206,17 @@ func (s *stream) Poll(ctx context.Context, most int) (msgs []live.Message, more 
 		msgs, s.queue = append(msgs, next), s.queue[1:]
 	}
 	if len(s.queue) == 0 {
-		s.emptied()
+		s.clearQueueLocked()
 	}
 	return msgs, len(s.queue) > 0, nil
 }
 
 // emptied makes room behind a queue that was taken or dropped. REQUIRES: s.mu is held.
-func (s *stream) emptied() {
+func (s *stream) clearQueueLocked() {
 	s.f.r.opts.Total.Add(-s.size)
 	s.memory.Shrink(int64(s.size))
 	s.queue, s.size = nil, 0
-	s.taken.Broadcast()
+	s.hasRoom.Broadcast()
 }
 
 // Close implements live.Follower.
@@ -224,11 +224,11 @@ func (s *stream) Close(why live.EndReason) {
 	s.mu.Lock()
 	first := !s.ended
 	if first {
-		s.emptied()
+		s.clearQueueLocked()
 		s.ended, s.queue = true, []live.Message{live.Ended{Reason: why}}
 	} else if n := len(s.queue); n > 0 { // what goes before the end is not needed
 		end := s.queue[n-1]
-		s.emptied()
+		s.clearQueueLocked()
 		s.queue = []live.Message{end}
 	}
 	s.mu.Unlock()
@@ -244,7 +244,7 @@ func (s *stream) Progress() (live.Progress, bool) { return live.Progress{}, fals
 // NextBatch implements live.Follower. Where the node is not reached the stream ends, and the
 // snapshot begins again.
 func (s *stream) NextBatch() {
-	err := s.f.r.begin(func() {
+	err := s.f.r.spawn(func() {
 		if err := s.more.NextBatch(); err != nil {
 			s.cancel()
 		}
@@ -259,7 +259,7 @@ func (s *stream) LoadOlder(count int) error {
 	err := s.more.LoadOlder(count)
 	if err == nil {
 		s.mu.Lock()
-		s.grown = true
+		s.loadedOlder = true
 		s.mu.Unlock()
 	}
 	return err
@@ -285,7 +285,7 @@ func (s *stream) Known() live.Known {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.known
-	k.Part = k.Part || s.grown
+	k.Part = k.Part || s.loadedOlder
 	return k
 }
 

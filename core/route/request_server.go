@@ -27,10 +27,10 @@ import (
 
 // part is what a step of an answer tells beside its data, which are values of rows: the
 // beginning of a result, or further rows of the last one.
-type part struct {
-	Result    *head `json:"result,omitempty"`
-	Last      bool  `json:"last,omitempty"`      // the result has no further rows
-	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
+type stepHeader struct {
+	Result    *resultHeader `json:"result,omitempty"`
+	Last      bool          `json:"last,omitempty"`      // the result has no further rows
+	Untouched bool          `json:"untouched,omitempty"` // with an error: nothing was done
 
 	// Elsewhere, with Untouched, is the place that the node has found the statement to need.
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
@@ -46,7 +46,7 @@ type part struct {
 }
 
 // head is an exec.Result without its rows.
-type head struct {
+type resultHeader struct {
 	Kind      string            `json:"kind"`
 	Columns   []column          `json:"columns,omitempty"`
 	Rows      bool              `json:"rows,omitempty"` // it has some, or none of a SELECT
@@ -75,8 +75,8 @@ type column struct {
 	Details *result.ColumnDetails `json:"details,omitempty"`
 }
 
-func headOf(res *exec.Result) *head {
-	h := &head{
+func headerOf(res *exec.Result) *resultHeader {
+	h := &resultHeader{
 		Kind: res.Kind.String(), Rows: res.Rows != nil, Affected: res.Affected, Message: res.Message,
 		AsUser: res.AsUser, Seq: res.Seq, Namespace: res.Namespace, Warnings: res.Warnings,
 		InsertID: res.InsertID, Generated: res.Generated, Unchanged: res.Unchanged,
@@ -103,7 +103,7 @@ func resultColumns(list []column) []result.Column {
 	return columns
 }
 
-func (h *head) result() *exec.Result {
+func (h *resultHeader) result() *exec.Result {
 	res := &exec.Result{
 		Kind: kinds()[h.Kind], Affected: h.Affected, Message: h.Message, AsUser: h.AsUser,
 		Seq: h.Seq, Namespace: h.Namespace, Warnings: h.Warnings,
@@ -125,80 +125,80 @@ var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 })
 
 // pieceBytes is how much of the rows goes in one step.
-const pieceBytes = 32 << 10
+const stepBytes = 32 << 10
 
 // sender sends results. The last step is kept until it is known what follows.
-type sender struct {
-	send   func(*remote.Step) error
-	binary bool // the call is of funcRequest
-	part   part
-	data   []byte
-	kept   bool   // part and data wait
-	step   []byte // the data of a binary step
+type responseWriter struct {
+	send    func(*remote.Step) error
+	binary  bool // the call is of funcRequest
+	header  stepHeader
+	data    []byte
+	pending bool   // part and data wait
+	step    []byte // the data of a binary step
 }
 
 // senders has those whose buffers can be used again.
-var senders = sync.Pool{New: func() any { return new(sender) }}
+var responseWriters = sync.Pool{New: func() any { return new(responseWriter) }}
 
-func (s *sender) release() {
-	if cap(s.data) <= 2*pieceBytes && cap(s.step) <= 2*pieceBytes {
-		*s = sender{data: s.data[:0], step: s.step[:0]}
-		senders.Put(s)
+func (s *responseWriter) release() {
+	if cap(s.data) <= 2*stepBytes && cap(s.step) <= 2*stepBytes {
+		*s = responseWriter{data: s.data[:0], step: s.step[:0]}
+		responseWriters.Put(s)
 	}
 }
 
 // flush sends what waits, as a part of end.
-func (s *sender) flush(end *remote.Step) error {
+func (s *responseWriter) flush(end *remote.Step) error {
 	if err := s.encode(end); err != nil {
 		return fault.Wrap(fault.Internal, err, "respond to another node")
 	}
 	err := s.send(end)
-	s.part, s.data, s.kept = part{}, s.data[:0], false
+	s.header, s.data, s.pending = stepHeader{}, s.data[:0], false
 	return err
 }
 
-func (s *sender) encode(step *remote.Step) (err error) {
+func (s *responseWriter) encode(step *remote.Step) (err error) {
 	switch {
 	case s.binary:
 		w := fields.Writer(s.step[:0])
-		s.lastPart().fields(w)
+		s.lastHeader().fields(w)
 		s.step, err = w.Result()
 		s.step = append(s.step, s.data...)
 		step.Data = s.step
-	case s.kept:
+	case s.pending:
 		step.Data = s.data
-		step.Value, err = json.Marshal(&s.part)
+		step.Value, err = json.Marshal(&s.header)
 	}
 	return err
 }
 
 // noteMySQLNumber adds an error's MySQL number and message to the last step, unless they are the
 // defaults.
-func (s *sender) noteMySQLNumber(err error) {
+func (s *responseWriter) noteMySQLNumber(err error) {
 	e := fault.From(err)
 	if e == nil || e.MySQL() == e.Code.MySQL() && e.MySQLMessage() == e.Message {
 		return
 	}
-	last := s.lastPart()
+	last := s.lastHeader()
 	last.MySQL, last.MySQLMessage = e.MySQL(), e.MySQLMessage()
 }
 
 // lastPart returns the part that the last step will have.
-func (s *sender) lastPart() *part {
-	if !s.kept {
-		s.part, s.data, s.kept = part{}, s.data[:0], true
+func (s *responseWriter) lastHeader() *stepHeader {
+	if !s.pending {
+		s.header, s.data, s.pending = stepHeader{}, s.data[:0], true
 	}
-	return &s.part
+	return &s.header
 }
 
 // result is an exec.Sink.
-func (s *sender) result(ctx context.Context, res *exec.Result) error {
-	if s.kept {
+func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
+	if s.pending {
 		if err := s.flush(&remote.Step{}); err != nil {
 			return err
 		}
 	}
-	s.kept, s.part.Result = true, headOf(res)
+	s.pending, s.header.Result = true, headerOf(res)
 	inHead := len(res.Warnings)
 	for res.Rows != nil {
 		row, err := res.Rows.Next(ctx)
@@ -208,17 +208,17 @@ func (s *sender) result(ctx context.Context, res *exec.Result) error {
 		if err != nil {
 			return err
 		}
-		if len(s.data) >= pieceBytes {
+		if len(s.data) >= stepBytes {
 			if err := s.flush(&remote.Step{}); err != nil {
 				return err
 			}
-			s.kept = true
+			s.pending = true
 		}
 		for _, v := range row {
 			s.data = serde.AppendValue(s.data, v)
 		}
 	}
-	s.part.Last, s.part.Warnings = true, res.Warnings[inHead:]
+	s.header.Last, s.header.Warnings = true, res.Warnings[inHead:]
 	return nil
 }
 
@@ -235,10 +235,10 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 	"try again")
 
 // answer runs a request of another node, as far as this node can; it is a remote.Handler.
-func (r *Router) answer(
+func (r *Router) serveRequest(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
-	s := senders.Get().(*sender)
+	s := responseWriters.Get().(*responseWriter)
 	defer s.release()
 	s.send, s.binary = send, c.Func == funcRequest
 	refuse := func(err error) error {
@@ -246,10 +246,10 @@ func (r *Router) answer(
 		if e != nil {
 			err = fault.New(fault.NotLeader, "%v; send the request again", e)
 		}
-		s.part, s.data, s.kept = part{Untouched: true, Elsewhere: e}, s.data[:0], true
+		s.header, s.data, s.pending = stepHeader{Untouched: true, Elsewhere: e}, s.data[:0], true
 		return s.flush(&remote.Step{Error: detail.Encode(err)})
 	}
-	id, req, err := read(c)
+	id, req, err := decodeRequest(c)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func (r *Router) answer(
 	}
 	defer slot.Release()
 	first := nextStatement(&req)
-	err = r.guarded(func() error {
+	err = r.recoverPanic(func() error {
 		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
 	})
 	if e := elsewhere(err); e != nil {
@@ -272,17 +272,17 @@ func (r *Router) answer(
 		r.opts.Logger.Error("a forwarded request failed",
 			"request_id", cmp.Or(req.Called, req.RequestID), "trace_id", req.Trace.ID(), "error", err)
 	}
-	if err != nil && s.kept && !s.part.Last {
-		s.kept = false // what is left of a result that failed
+	if err != nil && s.pending && !s.header.Last {
+		s.pending = false // what is left of a result that failed
 	}
 	if s.noteMySQLNumber(err); req.Progress != nil {
-		s.lastPart().Progress = req.Progress
+		s.lastHeader().Progress = req.Progress
 	}
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
 // guarded runs f. A panic is an error like another.
-func (r *Router) guarded(f func() error) (err error) {
+func (r *Router) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.opts.Logger.Error("a forwarded request panicked", "panic", p,

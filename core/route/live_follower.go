@@ -26,21 +26,21 @@ import (
 //
 // While it looks for another source it has a goroutine, which the Router waits for.
 type follower struct {
-	r    *Router
-	id   session.Identity
-	sub  exec.Subscription
-	stay bool // it ends where this node has the shard no more
+	r         *Router
+	id        session.Identity
+	sub       exec.Subscription
+	localOnly bool // it ends where this node has the shard no more
 
 	memory memory.Account // of sub
 
-	mu      sync.Mutex
-	source  live.Follower   // a subscription of the hub or a *stream; the last one
-	columns []result.Column // of what was told last
-	seeking bool            // for another source
-	end     *live.Ended     // to be told in place of what source tells
-	why     live.EndReason  // it was closed for
-	ctx     context.Context // of its goroutines; nil before the first
-	cancel  context.CancelFunc
+	mu          sync.Mutex
+	source      live.Follower   // a subscription of the hub or a *stream; the last one
+	columns     []result.Column // of what was told last
+	reopening   bool            // for another source
+	end         *live.Ended     // to be told in place of what source tells
+	closeReason live.EndReason  // it was closed for
+	ctx         context.Context // of its goroutines; nil before the first
+	cancel      context.CancelFunc
 }
 
 var _ live.Follower = (*follower)(nil)
@@ -62,7 +62,7 @@ func (r *Router) Subscribe(ctx context.Context, id session.Identity, sub exec.Su
 }
 
 func (r *Router) follow(
-	ctx context.Context, id session.Identity, sub exec.Subscription, stay bool,
+	ctx context.Context, id session.Identity, sub exec.Subscription, localOnly bool,
 ) (*live.Subscription, error) {
 	var columns []result.Column
 	if sub.After != nil {
@@ -73,7 +73,7 @@ func (r *Router) follow(
 		sub.After, sub.Known = nil, &known
 	}
 	id.ExpiresAt = time.Time{} // who has the live query ends it by then
-	f := &follower{r: r, id: id, sub: sub, stay: stay, columns: columns}
+	f := &follower{r: r, id: id, sub: sub, localOnly: localOnly, columns: columns}
 	f.sub.After, f.sub.Known = nil, nil
 	if err := f.chargeRequest(&sub); err != nil {
 		return nil, err
@@ -91,8 +91,8 @@ func (r *Router) follow(
 
 // Pauses between the tries to open a live query, which grow by a step each.
 const (
-	seekStep  = 100 * time.Millisecond
-	seekSteps = 10
+	openPause = 100 * time.Millisecond
+	maxPauses = 10
 )
 
 // open opens the live query where its shard is, which it looks for until some time. Without
@@ -101,17 +101,17 @@ func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.T
 	live.Follower, error,
 ) {
 	for tries := 0; ; tries++ {
-		source, away, err := f.place(ctx, sub, tries)
+		source, isRemote, err := f.tryOpen(ctx, sub, tries)
 		if err == nil {
 			return source, nil
 		}
 		code := fault.CodeOf(err)
 		first := !until.IsZero()
 		if !code.Info().Retryable || f.r.ctx.Err() != nil ||
-			first && (!away || code == fault.SubscriptionLimit || time.Now().After(until)) {
+			first && (!isRemote || code == fault.SubscriptionLimit || time.Now().After(until)) {
 			return nil, err
 		}
-		if err := retry.Sleep(ctx, time.Duration(min(tries+1, seekSteps))*seekStep); err != nil {
+		if err := retry.Sleep(ctx, time.Duration(min(tries+1, maxPauses))*openPause); err != nil {
 			return nil, fault.From(err)
 		}
 	}
@@ -119,8 +119,8 @@ func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.T
 
 // place opens the live query here or, where that can't be, at one of the nodes that may have its
 // shard. away says that it is not here.
-func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) (
-	source live.Follower, away bool, err error,
+func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int) (
+	source live.Follower, isRemote bool, err error,
 ) {
 	id, err := f.identity()
 	if err != nil {
@@ -131,7 +131,7 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 			return nil, false, err
 		}
 	}
-	if shard := f.likelyShard(id); !f.stay && f.r.stalled(shard) { // opening it here would time out
+	if shard := f.likelyShard(id); !f.localOnly && f.r.stalled(shard) { // a local open would time out
 		source, err = f.relay(ctx, &replica.Elsewhere{Shard: shard}, id, sub, tries)
 		if !fault.Is(err, fault.NotLeader) { // else it may need another shard
 			return source, true, err
@@ -149,7 +149,7 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 		return source, false, err
 	case err == nil:
 		return here, false, nil
-	case e == nil, f.stay, f.r.opts.Wire == nil:
+	case e == nil, f.localOnly, f.r.opts.Wire == nil:
 		return nil, false, err
 	}
 	source, err = f.relay(ctx, e, id, sub, tries)
@@ -161,7 +161,7 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 func (f *follower) mergeEnv() livemerge.Env {
 	r := f.r
 	return livemerge.Env{
-		Life: f.life(), Go: r.begin, Joined: r.opts.Here.Joined, Layout: r.layout,
+		Life: f.lifetime(), Go: r.spawn, Joined: r.opts.Here.Joined, Layout: r.layout,
 		Subscribe: func(ctx context.Context, sub exec.Subscription) (*live.Subscription, error) {
 			return r.follow(ctx, f.id, sub, false)
 		},
@@ -174,7 +174,7 @@ func (f *follower) mergeEnv() livemerge.Env {
 // another node has it.
 func settled(s *live.Subscription) (clock.Seq, bool) {
 	if f, ok := s.Via().(*follower); ok {
-		if here, ok := f.now().(*live.Subscription); ok {
+		if here, ok := f.currentSource().(*live.Subscription); ok {
 			return here.Settled()
 		}
 	}
@@ -194,7 +194,7 @@ func (r *Router) stalled(s ident.ShardID) bool {
 
 // likelyShard guesses the shard of the live query without compiling it.
 func (f *follower) likelyShard(id session.Identity) ident.ShardID {
-	switch last := f.last(); {
+	switch last := f.lastSource(); {
 	case last != nil:
 		return last.Shard()
 	case f.r.opts.DB == nil:
@@ -214,11 +214,11 @@ func (f *follower) relay(
 		return nil, GaveUp(f.r.opts.Places, timeout, e, nil)
 	}
 	s, err := f.stream(ctx, nodes[tries%len(nodes)], id, sub)
-	var said *fault.Error
+	var remoteErr *fault.Error
 	switch {
 	case err == nil:
 		return s, nil
-	case !errors.As(err, &said): // the node was not reached
+	case !errors.As(err, &remoteErr): // the node was not reached
 		err = GaveUp(f.r.opts.Places, timeout, e, err)
 	}
 	return nil, err
@@ -235,12 +235,12 @@ func (f *follower) identity() (session.Identity, error) {
 }
 
 // life returns the context of what goes on beside the calls of who follows.
-func (f *follower) life() context.Context {
+func (f *follower) lifetime() context.Context {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.ctx == nil {
 		f.ctx, f.cancel = context.WithCancel(f.r.ctx)
-		if f.why != "" {
+		if f.closeReason != "" {
 			f.cancel()
 		}
 	}
@@ -259,16 +259,16 @@ func (f *follower) release() {
 // Poll implements live.Follower.
 func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, error) {
 	f.mu.Lock()
-	source, seeking, end := f.source, f.seeking, f.end
+	source, reopening, end := f.source, f.reopening, f.end
 	f.end = nil
 	f.mu.Unlock()
 	switch {
 	case end != nil:
 		f.release()
 		return []live.Message{*end}, false, nil
-	case seeking && ctx.Err() == nil:
+	case reopening && ctx.Err() == nil:
 		return nil, false, nil
-	case seeking:
+	case reopening:
 		return nil, false, fault.From(ctx.Err())
 	}
 	msgs, more, err := source.Poll(ctx, most)
@@ -281,7 +281,7 @@ func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, er
 	}
 	if e, ok := msgs[last].(live.Ended); ok {
 		msgs, more = msgs[:last:last], false
-		if e, ends := f.ended(source, e); ends {
+		if e, ends := f.handleEnd(source, e); ends {
 			f.release()
 			msgs = append(msgs, e)
 		}
@@ -291,28 +291,28 @@ func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, er
 
 // ended looks for another source where one has ended in a way that allows it. Else it returns
 // what is to be told of the end.
-func (f *follower) ended(source live.Follower, e live.Ended) (live.Ended, bool) {
+func (f *follower) handleEnd(source live.Follower, e live.Ended) (live.Ended, bool) {
 	changed := e.Reason == live.SchemaChanged || e.Reason == live.TableTruncated
-	if e.Err != nil || !changed && (e.Reason != live.Moved || f.stay) {
+	if e.Err != nil || !changed && (e.Reason != live.Moved || f.localOnly) {
 		return e, true
 	}
-	f.life()
+	f.lifetime()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
-	case f.why != "":
-		e.Reason = f.why
+	case f.closeReason != "":
+		e.Reason = f.closeReason
 		return e, true
-	case f.r.begin(func() { f.seek(source, e.Reason) }) != nil:
+	case f.r.spawn(func() { f.replaceSource(source, e.Reason) }) != nil:
 		e.Reason = live.ShuttingDown
 		return e, true
 	}
-	f.seeking = true
+	f.reopening = true
 	return e, false
 }
 
 // seek opens the live query behind a source that has ended, and makes that its source.
-func (f *follower) seek(old live.Follower, why live.EndReason) {
+func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	known, sub := old.Known(), f.sub
 	sub.Known = &known
 	if why != live.Moved {
@@ -320,13 +320,13 @@ func (f *follower) seek(old live.Follower, why live.EndReason) {
 	}
 	source, err := f.reopen(old, sub)
 	f.mu.Lock()
-	closed := f.why
+	closed := f.closeReason
 	switch {
 	case closed != "": // it was told
 	case err == nil:
-		f.source, f.seeking = source, false
+		f.source, f.reopening = source, false
 	default:
-		f.seeking, f.end = false, &live.Ended{Reason: why, Err: err, Cursor: known.Cursor}
+		f.reopening, f.end = false, &live.Ended{Reason: why, Err: err, Cursor: known.Cursor}
 		switch {
 		case f.r.ctx.Err() != nil:
 			f.end.Reason, f.end.Err = live.ShuttingDown, nil
@@ -347,7 +347,7 @@ func (f *follower) seek(old live.Follower, why live.EndReason) {
 }
 
 // electionPatience is enough for a shard to elect a leader, and for the other nodes to hear of it.
-const electionPatience = 4 * time.Second
+const electionWait = 4 * time.Second
 
 // reopen opens a live query whose source has ended. Most wait for as long as their shard is down,
 // because their rows can't change meanwhile. A query over all groups would silently fall behind the
@@ -360,8 +360,8 @@ func (f *follower) reopen(old live.Follower, sub exec.Subscription) (live.Follow
 	ctx, cancel := context.WithCancelCause(f.ctx)
 	defer cancel(nil)
 	shard := old.Shard()
-	if err := f.r.begin(func() {
-		for retry.Sleep(ctx, electionPatience) == nil {
+	if err := f.r.spawn(func() {
+		for retry.Sleep(ctx, electionWait) == nil {
 			if leader, _ := f.r.opts.Places.Leader(shard); leader == 0 && !f.r.stalled(shard) {
 				cancel(fault.New(fault.NoQuorum, "shard %d, which has the list of your groups, "+
 					"has no reachable leader; subscribe again later, or to each group", shard))
@@ -386,31 +386,31 @@ func (f *follower) notify() {
 // Close implements live.Follower.
 func (f *follower) Close(why live.EndReason) {
 	f.mu.Lock()
-	source, sought := f.source, f.seeking && f.why == ""
-	f.why = cmp.Or(f.why, why)
-	if sought {
-		f.seeking, f.end = false, &live.Ended{Reason: why, Cursor: source.Known().Cursor}
+	source, wasReopening := f.source, f.reopening && f.closeReason == ""
+	f.closeReason = cmp.Or(f.closeReason, why)
+	if wasReopening {
+		f.reopening, f.end = false, &live.Ended{Reason: why, Cursor: source.Known().Cursor}
 	}
 	f.mu.Unlock()
 	source.Close(why)
 	f.release()
-	if sought {
+	if wasReopening {
 		f.notify()
 	}
 }
 
 // now returns the present source, nil while there is none.
-func (f *follower) now() live.Follower {
+func (f *follower) currentSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.seeking {
+	if f.reopening {
 		return nil
 	}
 	return f.source
 }
 
 // last returns the last source.
-func (f *follower) last() live.Follower {
+func (f *follower) lastSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.source
@@ -418,7 +418,7 @@ func (f *follower) last() live.Follower {
 
 // Progress implements live.Follower.
 func (f *follower) Progress() (live.Progress, bool) {
-	if s := f.now(); s != nil {
+	if s := f.currentSource(); s != nil {
 		return s.Progress()
 	}
 	return live.Progress{}, false
@@ -427,14 +427,14 @@ func (f *follower) Progress() (live.Progress, bool) {
 // NextBatch implements live.Follower. While there is no source there is nothing to go on with:
 // the snapshot begins again.
 func (f *follower) NextBatch() {
-	if s := f.now(); s != nil {
+	if s := f.currentSource(); s != nil {
 		s.NextBatch()
 	}
 }
 
 // LoadOlder implements live.Follower.
 func (f *follower) LoadOlder(count int) error {
-	if s := f.now(); s != nil {
+	if s := f.currentSource(); s != nil {
 		return s.LoadOlder(count)
 	}
 	return fault.New(fault.ForwardFailed,
@@ -442,16 +442,16 @@ func (f *follower) LoadOlder(count int) error {
 }
 
 // ID implements live.Follower.
-func (f *follower) ID() ident.LiveID { return f.last().ID() }
+func (f *follower) ID() ident.LiveID { return f.lastSource().ID() }
 
 // Shard implements live.Follower.
-func (f *follower) Shard() ident.ShardID { return f.last().Shard() }
+func (f *follower) Shard() ident.ShardID { return f.lastSource().Shard() }
 
 // Info implements live.Follower.
-func (f *follower) Info() live.Info { return f.last().Info() }
+func (f *follower) Info() live.Info { return f.lastSource().Info() }
 
 // Known implements live.Follower.
-func (f *follower) Known() live.Known { return f.last().Known() }
+func (f *follower) Known() live.Known { return f.lastSource().Known() }
 
 // Columns implements live.Follower.
 func (f *follower) Columns() []result.Column {

@@ -76,27 +76,27 @@ func TestTold(t *testing.T) {
 		live.Ended{Reason: live.Killed},
 	}
 	var steps []*remote.Step
-	teller := &teller{send: func(s *remote.Step) error {
+	enc := &messageEncoder{send: func(s *remote.Step) error {
 		steps = append(steps, &remote.Step{Data: slices.Clone(s.Data)})
 		return nil
 	}}
-	teller.push(&told{Kind: kindOpened, ID: "live-1", User: "alice", Shard: 4,
+	enc.push(&messageHeader{Kind: kindOpened, ID: "live-1", User: "alice", Shard: 4,
 		Created: time.Unix(1, 0)})
 	for i, m := range msgs {
-		teller.add(m, columns)
+		enc.add(m, columns)
 		if i%3 == 0 {
-			if err := teller.flush(); err != nil {
+			if err := enc.flush(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	teller.push(&told{Kind: kindAsk})
-	if err := errors.Join(teller.flush(), teller.flush()); err != nil {
+	enc.push(&messageHeader{Kind: kindAsk})
+	if err := errors.Join(enc.flush(), enc.flush()); err != nil {
 		t.Fatal(err)
 	}
-	l, h := new(heard), &hearer{shared: new(sharedChanges)}
+	l, h := new(heard), &messageDecoder{shared: new(sharedChanges)}
 	for _, s := range steps {
-		if err := h.tell(s, l, func(ident.LiveID) More { return nil }); err != nil {
+		if err := h.deliver(s, l, func(ident.LiveID) More { return nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestTold(t *testing.T) {
 	for _, s := range []remote.Step{
 		{Data: []byte(`{}`)}, {Data: []byte(`[{"kind":"batch","rows":1}]`)}, {Data: []byte(`[{"kind":"x"}]`)},
 	} {
-		if err := h.tell(&s, l, nil); err == nil {
+		if err := h.deliver(&s, l, nil); err == nil {
 			t.Errorf("%s was read", s.Data)
 		}
 	}

@@ -38,7 +38,7 @@ const (
 
 // told is a live.Message without the values of its rows, which follow it: first those of
 // Rows, then those of Old.
-type told struct {
+type messageHeader struct {
 	Kind kind
 	// Columns are those of Rows. Where they are missing they are those of the message before.
 	Columns []column
@@ -88,7 +88,7 @@ type appended struct {
 }
 
 // teller sends messages of a live query.
-type teller struct {
+type messageEncoder struct {
 	send    func(*remote.Step) error
 	columns []result.Column // of the last rows
 	data    []byte          // the encoded messages
@@ -100,7 +100,7 @@ type teller struct {
 const maxIdleBuffer = 4 << 10
 
 // flush sends what was added.
-func (t *teller) flush() error {
+func (t *messageEncoder) flush() error {
 	data := t.data
 	if t.err != nil {
 		return fault.Wrap(fault.Internal, t.err, "encode a live query message for another node")
@@ -115,7 +115,7 @@ func (t *teller) flush() error {
 }
 
 // push adds a message with the values of its rows.
-func (t *teller) push(s *told, rows ...[][]value.Value) {
+func (t *messageEncoder) push(s *messageHeader, rows ...[][]value.Value) {
 	w := fields.Writer(t.data)
 	fields.Group(w, func(w *fields.Codec) {
 		s.fields(w)
@@ -137,24 +137,24 @@ func appendRows(dst []byte, lists [][][]value.Value) []byte {
 }
 
 // add has a message go with the next flush. columns are those of a batch.
-func (t *teller) add(m live.Message, columns []result.Column) {
-	var s told
+func (t *messageEncoder) add(m live.Message, columns []result.Column) {
+	var s messageHeader
 	var rows, old [][]value.Value
 	switch m := m.(type) {
 	case live.Ack:
-		s = told{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
+		s = messageHeader{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
 			BatchSize: m.BatchSize, Omitted: m.OmittedGroups}
 		t.describe(&s, m.Columns)
 	case live.Schema:
-		s = told{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
+		s = messageHeader{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
 		t.describe(&s, m.Columns)
 	case live.Batch:
-		s = told{Kind: kindBatch, Num: m.Num, More: m.HasMore, Status: m.Status, Seq: m.LastSeq,
+		s = messageHeader{Kind: kindBatch, Num: m.Num, More: m.HasMore, Status: m.Status, Seq: m.LastSeq,
 			Groups: m.Groups}
 		t.describe(&s, columns)
 		rows = m.Rows
 	case live.Changed:
-		s = told{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
+		s = messageHeader{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
 			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old)}
 		if m.Append != nil {
 			a := appended(*m.Append)
@@ -167,12 +167,12 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 			s.OldColumns = columnsOf(m.OldColumns)
 		}
 	case live.Progress:
-		s = told{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
+		s = messageHeader{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
 			Omitted: m.OmittedGroups}
 	case live.Resync:
-		s = told{Kind: kindResync, Reason: string(m.Reason)}
+		s = messageHeader{Kind: kindResync, Reason: string(m.Reason)}
 	case live.Ended:
-		s = told{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
+		s = messageHeader{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
 			Error: detail.Encode(m.Err)}
 	}
 	s.Rows = len(rows)
@@ -180,7 +180,7 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 }
 
 // describe adds the columns to a message, unless the other node has them.
-func (t *teller) describe(s *told, columns []result.Column) {
+func (t *messageEncoder) describe(s *messageHeader, columns []result.Column) {
 	same := len(columns) == len(t.columns) && len(columns) > 0 && &columns[0] == &t.columns[0]
 	if !same && !slices.Equal(columns, t.columns) {
 		s.Columns = columnsOf(columns)
@@ -189,7 +189,7 @@ func (t *teller) describe(s *told, columns []result.Column) {
 }
 
 // hearer reads what a teller sends.
-type hearer struct {
+type messageDecoder struct {
 	shared  *sharedChanges // may be nil
 	state   decodingState
 	columns []result.Column
@@ -198,7 +198,9 @@ type hearer struct {
 
 // read passes on the messages of a step, in order: those that it has decoded in full to change, and
 // the rest to other, which must call h.message for any that may have rows.
-func (h *hearer) read(s *remote.Step, change func(live.Message), other func(*told) error) error {
+func (h *messageDecoder) read(
+	s *remote.Step, change func(live.Message), other func(*messageHeader) error,
+) error {
 	for rest := s.Data; len(rest) > 0; {
 		var message []byte
 		var err error
@@ -214,8 +216,8 @@ func (h *hearer) read(s *remote.Step, change func(live.Message), other func(*tol
 	return nil
 }
 
-func (h *hearer) readBinary(
-	message []byte, change func(live.Message), other func(*told) error,
+func (h *messageDecoder) readBinary(
+	message []byte, change func(live.Message), other func(*messageHeader) error,
 ) error {
 	slot, before := h.shared.slot(message), h.state
 	if slot != nil {
@@ -225,7 +227,7 @@ func (h *hearer) readBinary(
 			return nil
 		}
 	}
-	t, r := new(told), fields.Reader(message)
+	t, r := new(messageHeader), fields.Reader(message)
 	t.fields(r)
 	values, err := r.Result()
 	if err != nil {
@@ -255,10 +257,10 @@ func (h *hearer) readBinary(
 	return nil
 }
 
-var errNoMessage = errors.New("unknown kind of live query message")
+var errUnknownKind = errors.New("unknown kind of live query message")
 
 // message returns a message that read has returned; it is called for each, in order.
-func (h *hearer) message(s *told) (live.Message, error) {
+func (h *messageDecoder) message(s *messageHeader) (live.Message, error) {
 	rows, err := h.rows(s.Rows, len(h.columns))
 	if err != nil {
 		return nil, err
@@ -286,10 +288,10 @@ func (h *hearer) message(s *told) (live.Message, error) {
 		}
 		return e, nil
 	}
-	return nil, errNoMessage
+	return nil, errUnknownKind
 }
 
-func (h *hearer) change(s *told, rows [][]value.Value) (live.Message, error) {
+func (h *messageDecoder) change(s *messageHeader, rows [][]value.Value) (live.Message, error) {
 	e := &live.Event{
 		Type: s.Type, Reason: live.MatchReason(s.Reason), Rows: rows, Ordered: s.Ordered,
 		Position: s.Position, Seq: s.Seq, Commit: s.Commit,
@@ -310,7 +312,7 @@ func (h *hearer) change(s *told, rows [][]value.Value) (live.Message, error) {
 	return live.Changed{Event: e}, err
 }
 
-func (h *hearer) rows(n, width int) (rows [][]value.Value, err error) {
+func (h *messageDecoder) rows(n, width int) (rows [][]value.Value, err error) {
 	if n > 0 && width == 0 {
 		return nil, errors.New("rows have no columns")
 	}

@@ -30,7 +30,7 @@ const funcRequest = "request"
 const funcRun = "run"
 
 // asked are the arguments of funcRequest and funcRun.
-type asked struct {
+type requestArgs struct {
 	Identity   session.Identity      `json:"identity"`
 	Remote     string                `json:"remote,omitempty"`
 	Namespace  ident.NamespaceID     `json:"namespace,omitempty"`
@@ -56,8 +56,8 @@ type asked struct {
 }
 
 // callOf returns the call of funcRequest or funcRun for a request.
-func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
-	a := asked{
+func requestCall(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
+	a := requestArgs{
 		Identity: id, Remote: req.Remote, Namespace: req.Namespace, RequestID: req.RequestID,
 		MinSeq: req.MinSeq, Retry: req.Retry, JSONParams: req.JSONParams, Batch: len(req.Batch) > 0,
 		Atomic: req.Atomic, OneRead: req.OneRead, Shard: req.Shard, Attached: req.Attached,
@@ -65,7 +65,7 @@ func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call
 		IDs: idIndexes(req), Progress: req.Progress, Label: req.Label, DryRun: req.DryRun,
 	}
 	if c = (&remote.Call{Func: name}); name == funcRequest {
-		w := fields.Writer(make([]byte, 0, usualCall))
+		w := fields.Writer(make([]byte, 0, typicalCallBytes))
 		a.fields(w)
 		c.Data, err = w.Result()
 	} else {
@@ -84,7 +84,7 @@ func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call
 }
 
 // usualCall is a size in bytes that the data of most requests stay below.
-const usualCall = 512
+const typicalCallBytes = 512
 
 func idIndexes(req *exec.Request) (indexes []int) {
 	n := 0
@@ -125,7 +125,7 @@ func appendQuery(dst []byte, sql string, params []value.Value) []byte {
 }
 
 // read returns what a call asks for.
-func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
+func decodeRequest(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	a, queries, err := readArguments(c)
 	if err != nil {
 		return id, req, malformed(err)
@@ -153,9 +153,9 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	return a.Identity, req, nil
 }
 
-func readArguments(c *remote.Call) (a asked, queries []byte, err error) {
+func readArguments(c *remote.Call) (a requestArgs, queries []byte, err error) {
 	if c.Func != funcRequest {
-		var args asked // on the heap
+		var args requestArgs // on the heap
 		err = json.Unmarshal(c.Args, &args)
 		return args, c.Data, err
 	}
@@ -188,60 +188,60 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 
 // keptAnswer is how much of an answer is read before any of it is told, in bytes. A node that
 // goes away before the end of a short one leaves nothing behind, and another is asked.
-const keptAnswer = 1 << 20
+const bufferedResponseBytes = 1 << 20
 
 // call has a node run the request. It returns errUnknown if the node lacks funcRequest.
-func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	c, err := callOf(funcRequest, t.id, &t.req)
+func (fw *forwarder) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
+	c, err := requestCall(funcRequest, fw.id, &fw.req)
 	if err != nil {
 		return true, err
 	}
-	req := t.req
+	req := fw.req
 	c.Repeatable = func() bool { return onlyReads(&req) }
 	var lost error
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = t.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
+		lost = fw.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
 			if !yield(s) {
-				return errEnough
+				return errStopReading
 			}
 			return nil
 		})
 	})
 	defer stop()
-	a := &answer{next: next, binary: true}
-	for size := 0; size < keptAnswer; {
+	a := &responseReader{next: next, binary: true}
+	for size := 0; size < bufferedResponseBytes; {
 		s, ok := next()
 		switch {
-		case !ok && unknown(lost):
-			return false, errUnknown
+		case !ok && isUnknownCall(lost):
+			return false, errUnknownCall
 		case !ok:
 			return false, whyLost(lost)
-		case len(s.Data) == 0 && len(a.kept) == 0 && s.Error != nil &&
+		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
 			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
 			next()
-			return false, errUnknown
+			return false, errUnknownCall
 		}
-		a.kept = append(a.kept, s)
+		a.buffered = append(a.buffered, s)
 		size += len(s.Data)
-		if s.Done || s.Error != nil || t.req.OneRead {
+		if s.Done || s.Error != nil || fw.req.OneRead {
 			break
 		}
 	}
-	err = a.tell(t.take)
-	if a.ends {
+	err = a.deliver(fw.deliver)
+	if a.atEnd {
 		next() // reads the end of the answer, so that its connection is used again
 	}
-	if e := a.part.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != t.req.Shard {
-		t.needed = e.Shard
+	if e := a.header.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != fw.req.Shard {
+		fw.neededShard = e.Shard
 	}
-	if e := a.updateProgress(t.req.Progress); e != nil && err == nil {
+	if e := a.updateProgress(fw.req.Progress); e != nil && err == nil {
 		return true, e
 	}
 	var untouched *remote.Untouched
 	return !errors.As(err, &untouched), err
 }
 
-var errEnough = errors.New("the caller stopped reading the response")
+var errStopReading = errors.New("the caller stopped reading the response")
 
 func whyLost(err error) error {
 	if err == nil {
@@ -251,55 +251,56 @@ func whyLost(err error) error {
 }
 
 // errCut is the outcome of a request whose answer was told in part.
-var errCut = fault.New(fault.ForwardFailed, "the response from another node was incomplete; send "+
-	"the statement again, which is safe for a write only if it has a request_id")
+var errIncomplete = fault.New(fault.ForwardFailed, "the response from another node was "+
+	"incomplete; send the statement again, which is safe for a write only if it has a request_id")
 
 // answer are the steps of a call.
-type answer struct {
+type responseReader struct {
 	binary bool // the call is of funcRequest
 
-	kept []*remote.Step
-	next func() (*remote.Step, bool)
-	part part  // of the present step
-	last error // of the request, behind the present step
-	ends bool  // there is no further step
-	data *serde.Values
+	buffered []*remote.Step
+	next     func() (*remote.Step, bool)
+	header   stepHeader // of the present step
+	finalErr error      // of the request, behind the present step
+	atEnd    bool       // there is no further step
+	data     *serde.Values
 }
 
 // step goes on to the next step.
-func (a *answer) step() error {
+func (a *responseReader) step() error {
 	var s *remote.Step
-	if len(a.kept) > 0 {
-		s, a.kept[0] = a.kept[0], nil
-		a.kept = a.kept[1:]
+	if len(a.buffered) > 0 {
+		s, a.buffered[0] = a.buffered[0], nil
+		a.buffered = a.buffered[1:]
 	} else if next, ok := a.next(); ok {
 		s = next
 	} else {
-		return errCut
+		return errIncomplete
 	}
 	if err := a.decode(s); err != nil {
 		return fault.Wrap(fault.Internal, err, "read the response from another node")
 	}
-	a.ends = s.Done || s.Error != nil
+	a.atEnd = s.Done || s.Error != nil
 	switch {
 	case s.Error == nil:
-	case a.part.Untouched:
-		a.last = &remote.Untouched{Err: detail.Decode(s.Error)}
+	case a.header.Untouched:
+		a.finalErr = &remote.Untouched{Err: detail.Decode(s.Error)}
 	default:
-		a.last = detail.Decode(s.Error).WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
+		a.finalErr = detail.Decode(s.Error).WithMySQL(a.header.MySQL).
+			WithMySQLMessage(a.header.MySQLMessage)
 	}
 	return nil
 }
 
-func (a *answer) decode(s *remote.Step) (err error) {
-	a.part = part{}
+func (a *responseReader) decode(s *remote.Step) (err error) {
+	a.header = stepHeader{}
 	values := s.Data
 	if a.binary {
 		r := fields.Reader(s.Data)
-		a.part.fields(r)
+		a.header.fields(r)
 		values, err = r.Result()
 	} else if s.Value != nil {
-		err = json.Unmarshal(s.Value, &a.part)
+		err = json.Unmarshal(s.Value, &a.header)
 	}
 	a.data = serde.NewValues(values)
 	return err
@@ -307,21 +308,21 @@ func (a *answer) decode(s *remote.Step) (err error) {
 
 // updateProgress copies the progress from the last step, if both have one. It returns the place
 // where the rest of the request has to run, or nil.
-func (a *answer) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
-	if p != nil && a.part.Progress != nil {
-		*p = *a.part.Progress
+func (a *responseReader) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
+	if p != nil && a.header.Progress != nil {
+		*p = *a.header.Progress
 		e, p.Elsewhere = p.Elsewhere, nil
 	}
 	return e
 }
 
 // tell gives sink all results, and returns the outcome.
-func (a *answer) tell(sink exec.Sink) error {
-	for !a.ends {
+func (a *responseReader) deliver(sink exec.Sink) error {
+	for !a.atEnd {
 		if err := a.step(); err != nil {
 			return err
 		}
-		head := a.part.Result
+		head := a.header.Result
 		if head == nil { // rows that nobody has read, or the end
 			continue
 		}
@@ -333,12 +334,12 @@ func (a *answer) tell(sink exec.Sink) error {
 			return err
 		}
 	}
-	return a.last
+	return a.finalErr
 }
 
 // rows are those of a result, as they come.
 type rows struct {
-	a      *answer
+	a      *responseReader
 	result *exec.Result
 	row    []value.Value
 }
@@ -348,11 +349,11 @@ func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	a := r.a
 	for !a.data.More() {
 		switch {
-		case a.part.Last:
-			r.result.Warnings, a.part.Warnings = append(r.result.Warnings, a.part.Warnings...), nil
+		case a.header.Last:
+			r.result.Warnings, a.header.Warnings = append(r.result.Warnings, a.header.Warnings...), nil
 			return nil, io.EOF
-		case a.ends: // in the middle of the rows
-			return nil, a.last
+		case a.atEnd: // in the middle of the rows
+			return nil, a.finalErr
 		}
 		if err := a.step(); err != nil {
 			if ctx.Err() != nil {
