@@ -28,8 +28,7 @@ func (r *Router) runAroundBrokenLink(
 	layout := r.layout()
 	if node := finder.Detour(layout.Of(id.Owner()), layout.Shared()); node != 0 {
 		fw := &forwarder{r: r, id: id, req: *req, sink: sink}
-		answered, err := fw.tryAll(ctx, &replica.Elsewhere{Node: node})
-		if answered && elsewhere(err) == nil {
+		if result, err := fw.tryAll(ctx, &replica.Elsewhere{Node: node}); result == finished {
 			return err
 		}
 		*req = fw.req

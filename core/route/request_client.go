@@ -191,16 +191,16 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 const bufferedResponseBytes = 1 << 20
 
 // call has a node run the request. It returns errUnknown if the node lacks funcRequest.
-func (fw *forwarder) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
+func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) {
 	c, err := requestCall(funcRequest, fw.id, &fw.req)
 	if err != nil {
-		return true, err
+		return finished, err
 	}
 	req := fw.req
 	c.Repeatable = func() bool { return onlyReads(&req) }
-	var lost error
+	var callErr error
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = fw.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
+		callErr = fw.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
 			if !yield(s) {
 				return errStopReading
 			}
@@ -212,14 +212,14 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (answered bool, e
 	for size := 0; size < bufferedResponseBytes; {
 		s, ok := next()
 		switch {
-		case !ok && isUnknownCall(lost):
-			return false, errUnknownCall
+		case !ok && isUnknownCall(callErr):
+			return declined, errUnknownCall
 		case !ok:
-			return false, whyLost(lost)
+			return outcomeOf(false, callErr), whyLost(callErr)
 		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
 			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
 			next()
-			return false, errUnknownCall
+			return declined, errUnknownCall
 		}
 		a.buffered = append(a.buffered, s)
 		size += len(s.Data)
@@ -235,10 +235,10 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (answered bool, e
 		fw.neededShard = e.Shard
 	}
 	if e := a.updateProgress(fw.req.Progress); e != nil && err == nil {
-		return true, e
+		return handedBack, e
 	}
-	var untouched *remote.Untouched
-	return !errors.As(err, &untouched), err
+	_, notRun := errors.AsType[*remote.Untouched](err)
+	return outcomeOf(!notRun, err), err
 }
 
 var errStopReading = errors.New("the caller stopped reading the response")

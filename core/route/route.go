@@ -249,41 +249,75 @@ func elsewhere(err error) *replica.Elsewhere {
 	return e
 }
 
-// againAfter is the pause before all nodes are tried again that may run a request.
+// roundPause is the pause between two rounds of forwarder.run.
 const roundPause = 100 * time.Millisecond
 
-// trip is a request on its way to a node that runs it.
+// outcome is the result of offering a request to another node. It gives the
+// meaning of the error that is returned with it.
+type outcome int
+
+const (
+	finished   outcome = iota // the request is over; the error, or nil, is its result
+	handedBack                // some statements ran; the error locates the next one
+	declined                  // nothing ran: the node refused, as a former leader does
+	overloaded                // nothing ran: the node has no free slot
+	unreached                 // nothing ran: the request did not arrive
+	lost                      // the node stopped responding, and may have run the request
+)
+
+// outcomeOf classifies a call's error. answered means that the node ran at
+// least a part of the request and responded.
+func outcomeOf(answered bool, err error) outcome {
+	untouched, notRun := errors.AsType[*remote.Untouched](err)
+	switch {
+	case answered && elsewhere(err) != nil:
+		return handedBack
+	case answered:
+		return finished
+	case !notRun:
+		return lost
+	case !errors.As(untouched.Err, new(*fault.Error)):
+		return unreached
+	case fault.Is(err, fault.RateLimitExceeded):
+		return overloaded
+	}
+	return declined
+}
+
+// forwarder sends one request to other nodes until one of them runs it.
 type forwarder struct {
 	r    *Router
 	id   session.Identity
 	req  exec.Request
 	sink exec.Sink
 
-	delivered int   // results that sink was given
-	sinkErr   error // by sink
-	// needed is another shard than the one asked for, which a node has found the statement to need.
+	delivered int   // number of results passed to sink, on all nodes so far
+	sinkErr   error // returned by sink; it ends the request
+	// neededShard is the shard that a declining node named in place of the
+	// requested one, or 0.
 	neededShard ident.ShardID
 }
 
-// run tries the nodes that may run the request, and this one, until one does. e is what this
-// one has said. It returns a replica.Elsewhere if some statements have run, and the next one needs
-// another node.
+// run forwards the request to the location e, in rounds; Router.Run has the
+// retry rules. If some statements have run and the next needs another node, it
+// returns that location as a *replica.Elsewhere.
 func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
-	until, first := time.Now().Add(fw.r.opts.Timeout), nextStatement(&fw.req)
+	timeout := fw.r.opts.Timeout
+	until, first := time.Now().Add(timeout), nextStatement(&fw.req)
 	var last error
 	for round := 0; ; round++ {
 		began := time.Now()
-		answered, err := fw.tryAll(ctx, e)
-		if err == nil && time.Since(began) > fw.r.opts.Timeout/2 {
-			until = time.Now().Add(fw.r.opts.Timeout) // a node has handed back a long wait, as for a job
-		}
-		switch {
-		case answered && elsewhere(err) != nil: // this node may be the one
+		switch result, err := fw.tryAll(ctx, e); result {
+		case finished:
+			return err
+		case handedBack: // the next statement may belong on this node
 			fw.req.Shard = 0
 			return fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
-		case answered:
-			return err
-		case err != nil:
+		case declined:
+			if time.Since(began) > timeout/2 { // the node first waited, such as for a job
+				until = time.Now().Add(timeout)
+			}
+		case overloaded, unreached, lost:
 			last = err
 		}
 		if e.Node != 0 {
@@ -299,13 +333,14 @@ func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
 		if time.Now().After(until) {
 			return fw.r.unanswered(fw.gaveUp(e, last))
 		}
-		// The statement may name rows on another shard than its user's, which the nodes that
-		// refused it lack. Those of release 0.3 don't name it, so every other time, plan it here.
+		// The statement may need a shard other than its user's, which the nodes that
+		// declined lack. Release 0.3 does not report that shard, so every second round
+		// names the shared shard, which makes this node plan the statement and find it.
 		fw.req.Shard, fw.neededShard = fw.neededShard, 0
 		if fw.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&fw.req) {
 			fw.req.Shard = fw.r.layout().Shared()
 		}
-		err = fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
+		err := fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
 		if e = elsewhere(err); e == nil || nextStatement(&fw.req) > first {
 			return err
 		}
@@ -350,11 +385,13 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 		e.Shard, timeout, last)
 }
 
-// tryAll tries the nodes that may run the request, one after another. Without an answer it
-// returns why the last one gave none, nil where it only said that it can't.
-func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool, last error) {
-	if readset.LeaseOf(ctx) != nil { // no other node would check it
-		return false, nil
+// tryAll offers the request to each candidate for e in turn. It returns the last
+// node's outcome, or declined if there is no candidate. A lost request that is
+// unsafe to repeat is finished, with an error.
+func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (result outcome, err error) {
+	result = declined
+	if readset.LeaseOf(ctx) != nil { // another node could not check the lease
+		return result, nil
 	}
 	if fw.req.Shard = 0; !e.Leader && e.Node == 0 {
 		fw.req.Shard = e.Shard
@@ -363,59 +400,42 @@ func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (answered
 		fw.req.Progress.Updated = false
 	}
 	for _, n := range Candidates(fw.r.opts.Places, e) {
-		answered, err := fw.tryNode(ctx, n)
-		var untouched *remote.Untouched
+		fw.r.sent.Add(1)
+		if result, err = fw.tryNode(ctx, n); result == unreached || result == lost {
+			fw.r.failed.Add(1)
+		}
 		switch {
 		case fw.sinkErr != nil:
-			return true, fw.sinkErr
-		case answered:
-			return true, err
+			return finished, fw.sinkErr
+		case result == finished, result == handedBack:
+			return result, err
 		case ctx.Err() != nil:
-			return true, fault.From(ctx.Err())
-		case isRefusal(err):
-			if last = nil; fault.Is(err, fault.RateLimitExceeded) {
-				last = err // names the limit
-			}
-			continue
-		case errors.As(err, &untouched):
-		case !repeatable(&fw.req):
-			return true, fw.r.unanswered(fault.New(fault.ForwardFailed,
+			return finished, fault.From(ctx.Err())
+		case result == lost && !repeatable(&fw.req):
+			return finished, fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d stopped responding during the request (%v), which may have taken "+
 					"effect; give writes a request_id so that they are safe to retry", n.ID, err))
-		default:
+		case result == lost:
 			fw.req.Retry = true
 		}
-		last = err
 	}
-	return false, last
+	return result, err
 }
 
-// ask has a node run the request, by the calls that it knows.
-func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	r := fw.r
-	r.sent.Add(1)
-	defer func() {
-		if !answered && !isRefusal(err) {
-			r.failed.Add(1)
-		}
-	}()
-	if answered, err = fw.call(ctx, n); answered || !errors.Is(err, errUnknownCall) {
-		return answered, err
+// tryNode sends the request to n, and falls back to Options.Former if n does not
+// support funcRequest.
+func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (outcome, error) {
+	result, err := fw.call(ctx, n)
+	switch {
+	case result != declined || !errors.Is(err, errUnknownCall):
+		return result, err
+	case fw.req.Progress.IsPart(): // an old node would run all statements
+		return finished, err
+	case fw.r.opts.Former == nil:
+		return declined, err
 	}
-	if fw.req.Progress.IsPart() {
-		return true, err
-	}
-	if r.opts.Former == nil {
-		return false, &remote.Untouched{Err: errUnknownCall}
-	}
-	return r.opts.Former.Run(ctx, n, fw.id, fw.req, fw.deliver)
-}
-
-// refusal reports whether a node has said that it does not run a request.
-func isRefusal(err error) bool {
-	var untouched *remote.Untouched
-	var why *fault.Error
-	return errors.As(err, &untouched) && errors.As(untouched.Err, &why)
+	answered, err := fw.r.opts.Former.Run(ctx, n, fw.id, fw.req, fw.deliver)
+	return outcomeOf(answered, err), err
 }
 
 // unknown reports whether a node did not understand a call: one of the former release reads

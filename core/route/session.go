@@ -256,9 +256,9 @@ func (s *remoteSession) Run(
 	s.router.sent.Add(1)
 	callCtx, endCall := s.interruptible(ctx)
 	defer endCall()
-	var lost error
+	var callErr error
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
+		callErr = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
 			if !yield(step) {
 				return errStopReading
 			}
@@ -281,8 +281,8 @@ func (s *remoteSession) Run(
 	switch {
 	case reply == nil:
 		s.router.failed.Add(1)
-		if lost != nil {
-			err = lost
+		if callErr != nil {
+			err = callErr
 		}
 		_, untouched := errors.AsType[*remote.Untouched](err)
 		return sessionwire.State{Lost: true, NotRun: untouched}, whyLost(err)
