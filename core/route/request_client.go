@@ -198,27 +198,18 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 	}
 	req := fw.req
 	c.Repeatable = func() bool { return onlyReads(&req) }
-	var callErr error
-	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		callErr = fw.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
-			if !yield(s) {
-				return errStopReading
-			}
-			return nil
-		})
-	})
+	a, stop := fw.r.startCall(ctx, n, c)
 	defer stop()
-	a := &responseReader{next: next, binary: true}
 	for size := 0; size < bufferedResponseBytes; {
-		s, ok := next()
+		s, ok := a.next()
 		switch {
-		case !ok && isUnknownCall(callErr):
+		case !ok && isUnknownCall(a.callErr):
 			return declined, errUnknownCall
 		case !ok:
-			return outcomeOf(false, callErr), whyLost(callErr)
+			return outcomeOf(false, a.callErr), whyLost(a.callErr)
 		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
 			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
-			next()
+			a.next()
 			return declined, errUnknownCall
 		}
 		a.buffered = append(a.buffered, s)
@@ -229,7 +220,7 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 	}
 	err = a.deliver(fw.deliver)
 	if a.atEnd {
-		next() // reads the end of the answer, so that its connection is used again
+		a.next() // reads the end of the answer, so that its connection is used again
 	}
 	if e := a.header.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != fw.req.Shard {
 		fw.neededShard = e.Shard
@@ -239,6 +230,23 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 	}
 	_, notRun := errors.AsType[*remote.Untouched](err)
 	return outcomeOf(!notRun, err), err
+}
+
+// startCall returns a reader for the response to c, which is sent at the first
+// read. The caller must call stop.
+func (r *Router) startCall(ctx context.Context, to cluster.Node, c *remote.Call) (
+	a *responseReader, stop func(),
+) {
+	a = &responseReader{binary: c.Func == funcRequest}
+	a.next, stop = iter.Pull(func(yield func(*remote.Step) bool) {
+		a.callErr = r.opts.Wire.Call(ctx, to, c, func(s *remote.Step) error {
+			if !yield(s) {
+				return errStopReading
+			}
+			return nil
+		})
+	})
+	return a, stop
 }
 
 var errStopReading = errors.New("the caller stopped reading the response")
@@ -258,6 +266,7 @@ var errIncomplete = fault.New(fault.ForwardFailed, "the response from another no
 type responseReader struct {
 	binary bool // the call is of funcRequest
 
+	callErr  error // returned by Wire.Call; set once next has returned false
 	buffered []*remote.Step
 	next     func() (*remote.Step, bool)
 	header   stepHeader // of the present step

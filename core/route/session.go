@@ -1,11 +1,11 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"iter"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -256,18 +256,9 @@ func (s *remoteSession) Run(
 	s.router.sent.Add(1)
 	callCtx, endCall := s.interruptible(ctx)
 	defer endCall()
-	var callErr error
-	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		callErr = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
-			if !yield(step) {
-				return errStopReading
-			}
-			return nil
-		})
-	})
+	a, stop := s.router.startCall(callCtx, s.node, c)
 	defer stop()
 	// The state comes last, so the response is read to its end even after the sink has failed.
-	a := &responseReader{next: next}
 	var sinkErr error
 	err = a.deliver(func(res *exec.Result) error {
 		if sinkErr == nil {
@@ -275,15 +266,13 @@ func (s *remoteSession) Run(
 		}
 		return nil
 	})
-	next() // reads the end of the response, so that its connection is used again
+	a.next() // reads the end of the response, so that its connection is used again
 	a.updateProgress(req.Progress)
 	reply := a.header.Session
 	switch {
 	case reply == nil:
 		s.router.failed.Add(1)
-		if callErr != nil {
-			err = callErr
-		}
+		err = cmp.Or(a.callErr, err)
 		_, untouched := errors.AsType[*remote.Untouched](err)
 		return sessionwire.State{Lost: true, NotRun: untouched}, whyLost(err)
 	case reply.Elsewhere != nil:
