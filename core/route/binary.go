@@ -8,9 +8,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
-// This file has the binary forms of requests, results and the messages of live queries. Hosted
-// sessions use JSON for the first two. The order of fields is part of the
-// format: add a new one at the end of its group, and to docs/format/route.md.
+// This file has the binary encoding of requests, results and live query messages. Each
+// function both writes and reads, depending on the Codec. The order of fields is part
+// of the format: add new ones at the end of their group, and to docs/format/route.md.
 
 func (a *requestArgs) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
@@ -56,7 +56,7 @@ func identityFields(c *fields.Codec, id *session.Identity) {
 	})
 }
 
-// timeField is empty for the zero time.
+// timeField writes or reads a time. The zero time is an empty group.
 func timeField(c *fields.Codec, t *time.Time) {
 	fields.Group(c, func(c *fields.Codec) {
 		if t.IsZero() && !c.Reading() {

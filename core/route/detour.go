@@ -9,13 +9,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
-// detourFinder is a Wire that knows which nodes reach the leaders that this one can't.
+// detourFinder is a Wire that can route around a broken link. Detour returns a node
+// that reaches both shards' leaders if this node can't, and otherwise 0.
 type detourFinder interface {
 	Detour(user, shared ident.ShardID) ident.NodeID
 }
 
-// runAroundBrokenLink is Here.Run, but first offers the request of a user or group to another node
-// if this one is cut off from a leader that the request may need.
+// runAroundBrokenLink is Here.Run, except that if this node can't reach a leader
+// that a user's or group's request may need, it first offers the request once to a
+// node that can.
 func (r *Router) runAroundBrokenLink(
 	ctx context.Context, id session.Identity, req *exec.Request, sink exec.Sink,
 ) error {

@@ -16,26 +16,27 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// Names of calls: funcSubscribe opens a live query and streams its messages until it ends, and
-// funcMore asks for more of one. The data of funcSubscribe are those of funcRun, for one statement.
+// funcSubscribe opens a live query and streams its messages until it ends; its data
+// is that of funcRun, for one statement. funcMore requests more rows of it.
 const (
 	funcSubscribe = "subscribe"
 	funcMore      = "more"
 )
 
-// following are the arguments of funcSubscribe.
+// subscribeArgs are the arguments of funcSubscribe; see exec.Subscription.
 type subscribeArgs struct {
 	requestArgs
 	Peer    string                `json:"peer,omitempty"` // the client's address and port
 	Options live.SubscribeOptions `json:"options"`
 	Whole   bool                  `json:"whole,omitempty"`
 	Known   *live.Known           `json:"known,omitempty"`
-	Of      ident.GroupID         `json:"of,omitempty"` // as of exec.Subscription
+	Of      ident.GroupID         `json:"of,omitempty"`
 
 	Untrusted bool `json:"untrusted,omitempty"`
 }
 
-// wanted are the arguments of funcMore: the next batch, or rows behind a window.
+// moreArgs are the arguments of funcMore, which means LoadOlder if Older is set,
+// and otherwise NextBatch.
 type moreArgs struct {
 	ID    ident.LiveID `json:"id"`
 	Older *int         `json:"older,omitempty"`
@@ -59,7 +60,7 @@ func subscribeCall(id session.Identity, sub *exec.Subscription) (
 	}, nil
 }
 
-// readSubscription returns what a call of callOfSubscription asks for.
+// decodeSubscription is the inverse of subscribeCall.
 func decodeSubscription(c *remote.Call) (id session.Identity, sub exec.Subscription, err error) {
 	id, req, err := decodeRequest(c)
 	if err != nil {
@@ -76,8 +77,8 @@ func decodeSubscription(c *remote.Call) (id session.Identity, sub exec.Subscript
 	}, nil
 }
 
-// listen has a node open a live query, by the calls that it knows, and gives l what it tells,
-// until that ends or ctx does.
+// listen opens a live query on the node at, and passes its messages to l until the
+// query or ctx ends. For an old node it falls back to Options.Former.
 func (r *Router) listen(
 	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription, l Listener,
 ) error {
@@ -88,7 +89,7 @@ func (r *Router) listen(
 	return r.opts.Former.Follow(ctx, at, id, *sub, l)
 }
 
-// errUnknown says that a node does not know a call.
+// errUnknownCall means that the other node's release does not support a call.
 var errUnknownCall = fault.New(fault.Unsupported, "the node runs a different release; upgrade it")
 
 func (r *Router) callSubscribe(
@@ -103,7 +104,7 @@ func (r *Router) callSubscribe(
 	h := &messageDecoder{shared: &r.changes, state: decodingState{whole: sub.Whole}}
 	err = r.opts.Wire.Call(ctx, at, c, func(s *remote.Step) error {
 		switch {
-		case s.Error != nil && s.Value == nil: // not of that function
+		case s.Error != nil && s.Value == nil: // serveSubscribe always sets Value
 			remoteErr = errUnknownCall
 		case s.Error != nil:
 			remoteErr = detail.Decode(s.Error)
@@ -121,7 +122,7 @@ func (r *Router) callSubscribe(
 	return err
 }
 
-// tell gives l what a step says.
+// deliver passes a step's messages to l. of creates the More for Listener.Opened.
 func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
 	var msgs []live.Message
 	add := func(m live.Message) { msgs = append(msgs, m) }
@@ -150,23 +151,21 @@ func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveI
 	return err
 }
 
-// messageOverhead is what a waiting message counts in addition to its encoding, in bytes.
+// messageOverhead is the bytes charged per queued message, on top of its encoding.
 const messageOverhead = 64
 
-// more asks a node for more of a live query that it has open. It is a More.
+// moreClient implements More with calls of funcMore.
 type moreClient struct {
 	r  *Router
 	at cluster.Node
 	id ident.LiveID
 }
 
-// moreTime bounds how long a node may take to say that more will come.
+// moreTimeout bounds a call of funcMore. The rows arrive later, on the stream.
 const moreTimeout = 10 * time.Second
 
-// NextBatch implements More.
 func (m *moreClient) NextBatch() error { return m.ask(nil) }
 
-// LoadOlder implements More.
 func (m *moreClient) LoadOlder(count int) error { return m.ask(&count) }
 
 func (m *moreClient) ask(older *int) error {

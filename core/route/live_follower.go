@@ -20,34 +20,33 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// follower is a live query that goes on by itself when what serves it ends: at the node that
-// has its shard then, and over what its tables are then, exactly behind what its subscriber was
-// told. It is a live.Follower.
-//
-// While it looks for another source it has a goroutine, which the Router waits for.
+// follower is a live query that outlives its source. If the source ends because its
+// shard has moved, or its table was altered or truncated, the follower opens a new
+// one, here or on another node, and resumes exactly after the last message that the
+// subscriber received. Reopening runs on a goroutine of the Router.
 type follower struct {
 	r         *Router
 	id        session.Identity
 	sub       exec.Subscription
-	localOnly bool // it ends where this node has the shard no more
+	localOnly bool // end, rather than go remote, if this node lacks the shard
 
-	memory memory.Account // of sub
+	memory memory.Account // charged for the request in sub
 
 	mu          sync.Mutex
-	source      live.Follower   // a subscription of the hub or a *stream; the last one
-	columns     []result.Column // of what was told last
-	reopening   bool            // for another source
-	end         *live.Ended     // to be told in place of what source tells
-	closeReason live.EndReason  // it was closed for
-	ctx         context.Context // of its goroutines; nil before the first
+	source      live.Follower   // the latest: a hub's subscription, *stream or *livemerge.Query
+	columns     []result.Column // of the messages that Poll returned last
+	reopening   bool            // source has ended, and replaceSource is running
+	end         *live.Ended     // if set, Poll returns it instead of polling source
+	closeReason live.EndReason  // the argument of the first Close, or ""
+	ctx         context.Context // for background work; nil until lifetime is called
 	cancel      context.CancelFunc
 }
 
 var _ live.Follower = (*follower)(nil)
 
-// Subscribe opens a live query, here or at a node that has its shard, and returns when it is
-// open; see exec.Executor.Subscribe. In a cluster it goes on by itself, also where sub does not
-// ask for that.
+// Subscribe opens a live query on this node or another that has its shard; see
+// exec.Executor.Subscribe. In a cluster, the query is reopened automatically even
+// without sub.GoesOn.
 func (r *Router) Subscribe(ctx context.Context, id session.Identity, sub exec.Subscription) (
 	*live.Subscription, error,
 ) {
@@ -68,11 +67,11 @@ func (r *Router) follow(
 	if sub.After != nil {
 		columns = sub.After.Columns()
 	}
-	if sub.After != nil && sub.After.Via() != nil { // no hub here knows it
+	if sub.After != nil && sub.After.Via() != nil { // not from the local hub, so resume by position
 		known := sub.After.Known()
 		sub.After, sub.Known = nil, &known
 	}
-	id.ExpiresAt = time.Time{} // who has the live query ends it by then
+	id.ExpiresAt = time.Time{} // the subscriber enforces the expiry, as it may renew its token
 	f := &follower{r: r, id: id, sub: sub, localOnly: localOnly, columns: columns}
 	f.sub.After, f.sub.Known = nil, nil
 	if err := f.chargeRequest(&sub); err != nil {
@@ -89,14 +88,16 @@ func (r *Router) follow(
 	return live.Via(f), nil
 }
 
-// Pauses between the tries to open a live query, which grow by a step each.
+// The pause between attempts to open a live query grows by openPause each time, up
+// to maxPauses times that.
 const (
 	openPause = 100 * time.Millisecond
 	maxPauses = 10
 )
 
-// open opens the live query where its shard is, which it looks for until some time. Without
-// one it tries as long as it may succeed.
+// open opens a source, and retries after retryable errors. A first open has a
+// deadline in until, and retries only attempts on other nodes. A reopen passes the
+// zero time, and retries until ctx ends.
 func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.Time) (
 	live.Follower, error,
 ) {
@@ -117,8 +118,8 @@ func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.T
 	}
 }
 
-// place opens the live query here or, where that can't be, at one of the nodes that may have its
-// shard. away says that it is not here.
+// tryOpen makes one attempt to open a source, here if possible and otherwise on
+// another node. isRemote reports that it turned to another node.
 func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int) (
 	source live.Follower, isRemote bool, err error,
 ) {
@@ -133,7 +134,7 @@ func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int
 	}
 	if shard := f.likelyShard(id); !f.localOnly && f.r.stalled(shard) { // a local open would time out
 		source, err = f.relay(ctx, &replica.Elsewhere{Shard: shard}, id, sub, tries)
-		if !fault.Is(err, fault.NotLeader) { // else it may need another shard
+		if !fault.Is(err, fault.NotLeader) { // NotLeader may mean that likelyShard was wrong
 			return source, true, err
 		}
 	}
@@ -170,8 +171,7 @@ func (f *follower) mergeEnv() livemerge.Env {
 	}
 }
 
-// settled returns up to which seq all was told of a part, and false while there may be more or
-// another node has it.
+// settled implements livemerge.Env.Settled.
 func settled(s *live.Subscription) (clock.Seq, bool) {
 	if f, ok := s.Via().(*follower); ok {
 		if here, ok := f.currentSource().(*live.Subscription); ok {
@@ -181,7 +181,8 @@ func settled(s *live.Subscription) (clock.Seq, bool) {
 	return 0, false
 }
 
-// liveness is a Places that knows which replicas miss changes. core/engine.Engine is one.
+// liveness is a Places that detects when this node is cut off from the cluster, or
+// a replica has stopped receiving changes. core/engine.Engine implements it.
 type liveness interface {
 	CutOff() error
 	Stalled(ident.NodeID, ident.ShardID) bool
@@ -205,7 +206,7 @@ func (f *follower) likelyShard(id session.Identity) ident.ShardID {
 	return f.r.layout().Of(id.Owner())
 }
 
-// relay opens the live query on another node. Each try picks the next one.
+// relay opens the live query on another node. tries rotates through the candidates.
 func (f *follower) relay(
 	ctx context.Context, e *replica.Elsewhere, id session.Identity, sub exec.Subscription, tries int,
 ) (live.Follower, error) {
@@ -224,7 +225,7 @@ func (f *follower) relay(
 	return nil, err
 }
 
-// identity returns who follows now.
+// identity returns the subscriber's current identity, which a new token can change.
 func (f *follower) identity() (session.Identity, error) {
 	if f.sub.Who == nil {
 		return f.id, nil
@@ -234,7 +235,7 @@ func (f *follower) identity() (session.Identity, error) {
 	return id, err
 }
 
-// life returns the context of what goes on beside the calls of who follows.
+// lifetime returns the context for background work, which ends with the follower.
 func (f *follower) lifetime() context.Context {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -256,7 +257,7 @@ func (f *follower) release() {
 	}
 }
 
-// Poll implements live.Follower.
+// Poll returns the source's messages, but hides an Ended that leads to a reopen.
 func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, error) {
 	f.mu.Lock()
 	source, reopening, end := f.source, f.reopening, f.end
@@ -289,8 +290,8 @@ func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, er
 	return msgs, more, err
 }
 
-// ended looks for another source where one has ended in a way that allows it. Else it returns
-// what is to be told of the end.
+// handleEnd starts to replace a source that has ended with e, if the reason allows
+// that. Otherwise it returns the subscriber's last message and true.
 func (f *follower) handleEnd(source live.Follower, e live.Ended) (live.Ended, bool) {
 	changed := e.Reason == live.SchemaChanged || e.Reason == live.TableTruncated
 	if e.Err != nil || !changed && (e.Reason != live.Moved || f.localOnly) {
@@ -311,7 +312,8 @@ func (f *follower) handleEnd(source live.Follower, e live.Ended) (live.Ended, bo
 	return e, false
 }
 
-// seek opens the live query behind a source that has ended, and makes that its source.
+// replaceSource opens a source that resumes where old ended, and installs it. On
+// failure it sets f.end.
 func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	known, sub := old.Known(), f.sub
 	sub.Known = &known
@@ -322,7 +324,7 @@ func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	f.mu.Lock()
 	closed := f.closeReason
 	switch {
-	case closed != "": // it was told
+	case closed != "": // Close has already set f.end
 	case err == nil:
 		f.source, f.reopening = source, false
 	default:
@@ -346,12 +348,12 @@ func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	f.notify()
 }
 
-// electionPatience is enough for a shard to elect a leader, and for the other nodes to hear of it.
+// electionWait is enough for a shard to elect a leader and for other nodes to notice.
 const electionWait = 4 * time.Second
 
-// reopen opens a live query whose source has ended. Most wait for as long as their shard is down,
-// because their rows can't change meanwhile. A query over all groups would silently fall behind the
-// groups on other shards, so it fails with a retryable error.
+// reopen opens the successor of old. Most queries wait for as long as their shard
+// is down, because their rows can't change meanwhile. A query over all groups would
+// silently miss changes on other shards, so it fails with a retryable error.
 func (f *follower) reopen(old live.Follower, sub exec.Subscription) (live.Follower, error) {
 	if sub.Known.Groups == "" && old.Info().User != ident.GroupID(f.id.User()).Owner() ||
 		f.r.opts.Wire == nil {
@@ -383,7 +385,6 @@ func (f *follower) notify() {
 	}
 }
 
-// Close implements live.Follower.
 func (f *follower) Close(why live.EndReason) {
 	f.mu.Lock()
 	source, wasReopening := f.source, f.reopening && f.closeReason == ""
@@ -399,7 +400,7 @@ func (f *follower) Close(why live.EndReason) {
 	}
 }
 
-// now returns the present source, nil while there is none.
+// currentSource returns the source, or nil while it is being replaced.
 func (f *follower) currentSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -409,14 +410,13 @@ func (f *follower) currentSource() live.Follower {
 	return f.source
 }
 
-// last returns the last source.
+// lastSource returns the latest source, even if it has ended.
 func (f *follower) lastSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.source
 }
 
-// Progress implements live.Follower.
 func (f *follower) Progress() (live.Progress, bool) {
 	if s := f.currentSource(); s != nil {
 		return s.Progress()
@@ -424,15 +424,13 @@ func (f *follower) Progress() (live.Progress, bool) {
 	return live.Progress{}, false
 }
 
-// NextBatch implements live.Follower. While there is no source there is nothing to go on with:
-// the snapshot begins again.
+// NextBatch does nothing during a reopen, because the snapshot will restart.
 func (f *follower) NextBatch() {
 	if s := f.currentSource(); s != nil {
 		s.NextBatch()
 	}
 }
 
-// LoadOlder implements live.Follower.
 func (f *follower) LoadOlder(count int) error {
 	if s := f.currentSource(); s != nil {
 		return s.LoadOlder(count)
@@ -441,19 +439,14 @@ func (f *follower) LoadOlder(count int) error {
 		"the live query is moving to another node; send load_older again")
 }
 
-// ID implements live.Follower.
 func (f *follower) ID() ident.LiveID { return f.lastSource().ID() }
 
-// Shard implements live.Follower.
 func (f *follower) Shard() ident.ShardID { return f.lastSource().Shard() }
 
-// Info implements live.Follower.
 func (f *follower) Info() live.Info { return f.lastSource().Info() }
 
-// Known implements live.Follower.
 func (f *follower) Known() live.Known { return f.lastSource().Known() }
 
-// Columns implements live.Follower.
 func (f *follower) Columns() []result.Column {
 	f.mu.Lock()
 	defer f.mu.Unlock()

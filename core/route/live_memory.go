@@ -9,18 +9,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// freeRequestBytes is the largest request that a follower keeps without a charge. The limits on the
-// number of subscriptions bound these.
+// freeRequestBytes is how much of a follower's request is not charged. The limits
+// on the number of subscriptions bound the total.
 const freeRequestBytes = 4 << 10
 
 func payerOf(id session.Identity) memory.Payer {
 	return memory.PayerOf(id.Caller, id.Role, id.Acting())
 }
 
-// chargeRequest charges for the request that f keeps in order to open the live query again.
+// chargeRequest charges for the request that f keeps to reopen the live query.
 func (f *follower) chargeRequest(sub *exec.Subscription) error {
 	if sub.Of != "" && !f.localOnly {
-		return nil // a part shares the request of its query over all groups
+		return nil // one group's query shares the request of the merged query
 	}
 	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +
 		livemerge.RowsSize([][]value.Value{sub.Params})
@@ -43,7 +43,7 @@ func messagesSize(msgs []live.Message) (size int64) {
 	return size
 }
 
-// endForMemory returns the message that ends a live query in place of refused ones.
+// endForMemory returns the Ended that replaces messages whose memory was refused.
 func endForMemory(err error) []live.Message {
 	return []live.Message{live.Ended{Reason: live.Failed, Err: err}}
 }

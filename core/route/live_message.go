@@ -21,12 +21,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// kind is what a step of a followed live query tells.
+// kind is the type of a live query message between nodes.
 type kind string
 
 const (
 	kindOpened   kind = "opened" // the live query is open; comes first
-	kindAsk      kind = "ask"    // its client is to give a sign of life
+	kindAsk      kind = "ask"    // check that the client is still connected
 	kindAck      kind = "ack"
 	kindSchema   kind = "schema"
 	kindBatch    kind = "batch"
@@ -36,15 +36,15 @@ const (
 	kindEnded    kind = "ended"
 )
 
-// told is a live.Message without the values of its rows, which follow it: first those of
-// Rows, then those of Old.
+// messageHeader is the wire form of a live.Message, without row values. Those
+// follow it: first Rows rows, then Old rows.
 type messageHeader struct {
 	Kind kind
-	// Columns are those of Rows. Where they are missing they are those of the message before.
+	// Columns describes the rows. It is empty if unchanged since the previous message.
 	Columns []column
 	Rows    int
 
-	// Of the beginning.
+	// Set for kindOpened, kindAck or kindSchema.
 	Shard     ident.ShardID
 	ID        ident.LiveID
 	User      ident.UserID
@@ -55,51 +55,51 @@ type messageHeader struct {
 	Version   ident.SchemaVersion
 	BatchSize int
 
-	// Of a batch.
+	// Set for kindBatch.
 	Num    int
 	More   bool
 	Status live.Status
 
-	// Of a change.
+	// Set for kindChange.
 	Type       live.ChangeType
 	OldColumns []column
-	Old        int // rows
+	Old        int // number of old rows
 	Ordered    bool
 	Position   int
 	Append     *appended
 	Commit     bool
 	Step       bool
 
-	Seq    clock.Seq // the cursor, of a change its own
-	Groups string    // the cursor where all groups are followed
+	Seq    clock.Seq // the cursor, or a change's own seq
+	Groups string    // the cursor of a query over all groups
 	// Omitted is OmittedGroups of live.Ack and live.Progress.
 	Omitted int
 	// Regrouped is as in live.Progress.
 	Regrouped bool
-	Reason    string      // of a change, a resync or the end
-	Error     *wire.Error // of the end
+	Reason    string      // for kindChange, kindResync and kindEnded
+	Error     *wire.Error // for kindEnded
 }
 
-// appended is a live.Append.
+// appended is the wire form of a live.Append.
 type appended struct {
 	Column string
 	Offset int
 	Text   string
 }
 
-// teller sends messages of a live query.
+// messageEncoder encodes a live query's messages, and sends them to another node.
 type messageEncoder struct {
 	send    func(*remote.Step) error
-	columns []result.Column // of the last rows
-	data    []byte          // the encoded messages
-	err     error           // of encoding
-	memory  memory.Account  // of the messages that are being sent
+	columns []result.Column // the last columns sent
+	data    []byte          // encoded messages that await flush
+	err     error           // encoding errors, which flush returns
+	memory  memory.Account  // charged for the messages being sent
 }
 
-// maxIdleBuffer is the largest buffer that a teller keeps between two steps, in bytes.
+// maxIdleBuffer is the largest buffer that is kept between two steps, in bytes.
 const maxIdleBuffer = 4 << 10
 
-// flush sends what was added.
+// flush sends the buffered messages as one step.
 func (t *messageEncoder) flush() error {
 	data := t.data
 	if t.err != nil {
@@ -114,7 +114,7 @@ func (t *messageEncoder) flush() error {
 	return t.send(&remote.Step{Data: data})
 }
 
-// push adds a message with the values of its rows.
+// push buffers a header and the values of its rows.
 func (t *messageEncoder) push(s *messageHeader, rows ...[][]value.Value) {
 	w := fields.Writer(t.data)
 	fields.Group(w, func(w *fields.Codec) {
@@ -136,7 +136,7 @@ func appendRows(dst []byte, lists [][][]value.Value) []byte {
 	return dst
 }
 
-// add has a message go with the next flush. columns are those of a batch.
+// add buffers m for the next flush. columns is used only if m is a batch.
 func (t *messageEncoder) add(m live.Message, columns []result.Column) {
 	var s messageHeader
 	var rows, old [][]value.Value
@@ -179,7 +179,7 @@ func (t *messageEncoder) add(m live.Message, columns []result.Column) {
 	t.push(&s, rows, old)
 }
 
-// describe adds the columns to a message, unless the other node has them.
+// describe sets s.Columns, unless they equal the last columns sent.
 func (t *messageEncoder) describe(s *messageHeader, columns []result.Column) {
 	same := len(columns) == len(t.columns) && len(columns) > 0 && &columns[0] == &t.columns[0]
 	if !same && !slices.Equal(columns, t.columns) {
@@ -188,16 +188,16 @@ func (t *messageEncoder) describe(s *messageHeader, columns []result.Column) {
 	t.columns = columns
 }
 
-// hearer reads what a teller sends.
+// messageDecoder decodes the steps that a messageEncoder sends.
 type messageDecoder struct {
-	shared  *sharedChanges // may be nil
+	shared  *sharedChanges // cache of decoded changes; may be nil
 	state   decodingState
 	columns []result.Column
 	data    *serde.Values
 }
 
-// read passes on the messages of a step, in order: those that it has decoded in full to change, and
-// the rest to other, which must call h.message for any that may have rows.
+// read decodes a step's messages in order. It passes changes to change, and the
+// headers of other messages to other, which must call h.message for their rows.
 func (h *messageDecoder) read(
 	s *remote.Step, change func(live.Message), other func(*messageHeader) error,
 ) error {
@@ -259,7 +259,7 @@ func (h *messageDecoder) readBinary(
 
 var errUnknownKind = errors.New("unknown kind of live query message")
 
-// message returns a message that read has returned; it is called for each, in order.
+// message builds the live.Message for the header that was just read.
 func (h *messageDecoder) message(s *messageHeader) (live.Message, error) {
 	rows, err := h.rows(s.Rows, len(h.columns))
 	if err != nil {

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// pollMost is how many messages of a live query go in one step.
+	// maxPollMessages is the most messages that one step of funcSubscribe carries.
 	maxPollMessages = 32
-	// progressEvery is how often the cursor moves of who has nothing to be told.
+	// progressEvery is how often an idle subscriber is sent a newer cursor.
 	progressEvery = 10 * time.Second
 )
 
-// serve opens a live query for another node, and tells of it until it ends, the node hangs up,
-// or the shard is here no more. It is a remote.Handler.
+// serveSubscribe handles funcSubscribe. It streams a live query to another node
+// until the query ends, that node hangs up, or the shard leaves this node.
 func (r *Router) serveSubscribe(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
@@ -73,7 +73,8 @@ func (r *Router) serveSubscribe(
 	return r.recoverPanic(func() error { return t.relay(ctx, source, wake, ask) })
 }
 
-// follow tells of a live query until it ends.
+// relay sends source's messages until it ends. When ask is set, it also requests a
+// check that the client is still connected.
 func (t *messageEncoder) relay(
 	ctx context.Context, source *live.Subscription, wake <-chan struct{}, ask *atomic.Bool,
 ) error {
@@ -93,14 +94,14 @@ func (t *messageEncoder) relay(
 		return cmp.Or(t.flush(), refused)
 	})
 	if refused != nil && errors.Is(err, refused) {
-		return nil // the last message has it
+		return nil // the error was sent in the Ended message
 	}
 	return err
 }
 
-// Follow gives tell what a live query has to tell, until it ends, tell fails or ctx ends. wake
-// gets a token whenever the live query's Notify is called. Then tell is called also when there is
-// nothing.
+// Follow polls source and passes its messages to tell, until source ends, tell
+// fails or ctx ends. The caller signals wake from the query's Notify. After each
+// signal, tell is called even if there are no messages.
 func Follow(ctx context.Context, source *live.Subscription, wake <-chan struct{},
 	tell func([]live.Message) error,
 ) error {
@@ -136,7 +137,7 @@ func Follow(ctx context.Context, source *live.Subscription, wake <-chan struct{}
 	}
 }
 
-// giveMore does what a More of another node asks for. It is a remote.Handler.
+// serveMore handles funcMore.
 func (r *Router) serveMore(_ context.Context, c *remote.Call, send func(*remote.Step) error) error {
 	var w moreArgs
 	if err := json.Unmarshal(c.Args, &w); err != nil {

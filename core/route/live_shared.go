@@ -9,41 +9,42 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// Subscribers of one query on another node each have their own subscription there, so that node
-// decides what each of them receives. Those that do receive the same change share its live.Event
-// here, like the subscribers of a hub, and it is decoded and encoded for clients only once.
+// Subscribers of one remote query each have their own subscription, so the serving
+// node decides what each receives. Those that receive the same change share one
+// live.Event here, which is decoded, and encoded for clients, only once.
 //
-// An event is found by everything that decoding it depends on, compared in full. So a subscriber
-// gets exactly the event that its own message would decode to, and no rights are involved.
+// The cache compares the whole message and decoding state. So a hit is exactly what
+// the subscriber's own message would decode to, and needs no access check.
 
 const (
 	sharedChangeSlots = 256
-	maxSharedChange   = 16 << 10 // bytes of a message
+	maxSharedChange   = 16 << 10 // size of the largest message that is cached, in bytes
 )
 
 var sharedChangeSeed = maphash.MakeSeed()
 
-// sharedChanges has recently decoded changes. It is safe for concurrent use.
+// sharedChanges caches recently decoded changes. It is safe for concurrent use.
 type sharedChanges [sharedChangeSlots]atomic.Pointer[sharedChange]
 
-// sharedChange is immutable.
+// sharedChange is an immutable cache entry: decoding message in the state before
+// yields event, and the state after.
 type sharedChange struct {
 	message string
 	before  decodingState
 	after   decodingState
-	columns []result.Column // those that after identifies
+	columns []result.Column // the decoded form of after.columns
 	event   *live.Event
 }
 
 // decodingState is what a change's event depends on besides its message.
 type decodingState struct {
-	columns unique.Handle[string] // encoded
-	// whole is exec.Subscription.Whole. It tells apart the clients for which an event caches
-	// different encodings.
+	columns unique.Handle[string] // the current columns, encoded
+	// whole is exec.Subscription.Whole. Clients that differ in it can't share an
+	// event, because it caches only one encoding for clients.
 	whole bool
 }
 
-// slot returns where a message's change is or belongs, or nil if it is not shared. s may be nil.
+// slot returns a message's cache slot, or nil if it is too large or s is nil.
 func (s *sharedChanges) slot(message []byte) *atomic.Pointer[sharedChange] {
 	if s == nil || len(message) > maxSharedChange {
 		return nil

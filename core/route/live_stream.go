@@ -15,52 +15,54 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// Listener is told of a live query by the node that has it open. Its methods are for one
-// goroutine.
+// Listener receives a live query's messages from the node that serves it. Its
+// methods are called from one goroutine.
 type Listener interface {
-	// Opened comes first. more asks that node for what comes only when it is asked for.
+	// Opened is called first. more requests further rows from that node.
 	Opened(i live.Info, s ident.ShardID, more More)
-	// Told takes messages that have size bytes together. It blocks while those before wait.
+	// Told delivers messages of size bytes in total. It blocks while the queue is full.
 	Told(size int, msgs ...live.Message)
-	// Asked has the client give a sign of life.
+	// Asked passes on a request to check that the client is still connected.
 	Asked()
 }
 
-// More asks the node that has a live query open for more of it; see live.Subscription.
+// More requests more rows of a live query from the node that serves it; see
+// live.Subscription.
 type More interface {
 	NextBatch() error
 	LoadOlder(count int) error
 }
 
-// waitingBytes is how much may wait for who follows a live query of another node, beside one
-// message of any size. All else waits at that node, by the rules that it has for it.
+// maxQueueBytes bounds a stream's queue, though an empty one accepts any size. The
+// rest waits on the serving node, whose policy for slow subscribers applies.
 const maxQueueBytes = 64 << 10
 
-// stream is a live query that another node has open. It is a live.Follower, and ends with Moved
-// when that node tells no more.
+// stream is the local end of a live query that another node serves. It ends with
+// Moved if the call breaks off, so that its follower reopens the query.
 type stream struct {
 	f      *follower
-	ctx    context.Context // of being told
+	ctx    context.Context // of the call that delivers the messages
 	cancel context.CancelFunc
-	opened chan struct{} // closed when it is open, or err is why it is not
+	opened chan struct{} // closed once the query is open, or err is set
 	err    error
 	shard  ident.ShardID
 	more   More
-	memory memory.Account // of the messages in queue, and of those that wait to enter it
+	memory memory.Account // charged for messages in queue, or waiting to enter it
 
 	mu          sync.Mutex
-	hasRoom     sync.Cond // there is room, or it has ended
+	hasRoom     sync.Cond // signalled when queue is cleared or ctx ends
 	info        live.Info
 	queue       []live.Message
-	size        int // of what was in the queue since it was empty
+	size        int // bytes added to queue since it was last empty
 	known       live.Known
-	columns     []result.Column // of what was handed out
-	loadedOlder bool            // a window has more rows than the query says
-	ended       bool            // nothing comes behind the queue
+	columns     []result.Column // of the messages that Poll returned last
+	loadedOlder bool            // LoadOlder added rows that no cursor describes
+	ended       bool            // the Ended message has been queued
 }
 
-// batchWithColumns is a batch in the queue of a stream, with the columns that the node sent for it.
-// A stream that continues another gets no Ack, and a Schema only if the table's version changed.
+// batchWithColumns is a queued batch with its columns. They can't be taken from an
+// earlier message: a resumed stream gets no Ack, and a Schema only if the table's
+// version changed.
 type batchWithColumns struct {
 	live.Batch
 	columns []result.Column
@@ -71,7 +73,7 @@ var (
 	_ Listener      = (*stream)(nil)
 )
 
-// stream opens the live query at another node.
+// stream opens the live query on the node at, and waits until it is open.
 func (f *follower) stream(
 	ctx context.Context, at cluster.Node, id session.Identity, sub exec.Subscription,
 ) (*stream, error) {
@@ -106,7 +108,6 @@ func (f *follower) stream(
 	return s, nil
 }
 
-// Opened implements Listener.
 func (s *stream) Opened(i live.Info, shard ident.ShardID, more More) {
 	s.mu.Lock()
 	s.info.ID, s.info.User, s.info.Table, s.info.Created = i.ID, i.User, i.Table, i.Created
@@ -116,14 +117,12 @@ func (s *stream) Opened(i live.Info, shard ident.ShardID, more More) {
 	close(s.opened)
 }
 
-// Asked implements Listener.
 func (s *stream) Asked() {
 	if ask := s.f.sub.Ask; ask != nil {
 		ask()
 	}
 }
 
-// Told implements Listener.
 func (s *stream) Told(size int, msgs ...live.Message) {
 	if err := s.memory.Grow(int64(size)); err != nil {
 		size, msgs = 0, endForMemory(err)
@@ -139,7 +138,7 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 		s.queue = append(s.queue, msgs...)
 		if e, ok := msgs[len(msgs)-1].(live.Ended); ok {
 			s.ended = true
-			if e.Reason == live.ShuttingDown { // that node only
+			if e.Reason == live.ShuttingDown { // only the serving node stops, so reopen elsewhere
 				s.queue[len(s.queue)-1] = live.Ended{Reason: live.Moved, Cursor: e.Cursor}
 			}
 		}
@@ -150,7 +149,7 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 	s.f.notify()
 }
 
-// end is called when the node tells no more, err is why.
+// end handles the end of the call, whose error is err.
 func (s *stream) end(err error) {
 	defer s.cancel()
 	select {
@@ -176,8 +175,8 @@ func (s *stream) end(err error) {
 	}
 }
 
-// Poll implements live.Follower. What has other columns than the messages before is returned by
-// itself, so that Columns are those of all.
+// Poll returns queued messages. It stops before a change of columns, so that
+// Columns is valid for all messages of one call.
 func (s *stream) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, false, fault.From(err)
@@ -211,7 +210,7 @@ func (s *stream) Poll(ctx context.Context, most int) (msgs []live.Message, more 
 	return msgs, len(s.queue) > 0, nil
 }
 
-// emptied makes room behind a queue that was taken or dropped. REQUIRES: s.mu is held.
+// clearQueueLocked empties the queue, releases its memory and wakes a blocked Told.
 func (s *stream) clearQueueLocked() {
 	s.f.r.opts.Total.Add(-s.size)
 	s.memory.Shrink(int64(s.size))
@@ -219,14 +218,13 @@ func (s *stream) clearQueueLocked() {
 	s.hasRoom.Broadcast()
 }
 
-// Close implements live.Follower.
 func (s *stream) Close(why live.EndReason) {
 	s.mu.Lock()
 	first := !s.ended
 	if first {
 		s.clearQueueLocked()
 		s.ended, s.queue = true, []live.Message{live.Ended{Reason: why}}
-	} else if n := len(s.queue); n > 0 { // what goes before the end is not needed
+	} else if n := len(s.queue); n > 0 { // keep only the Ended message
 		end := s.queue[n-1]
 		s.clearQueueLocked()
 		s.queue = []live.Message{end}
@@ -238,11 +236,11 @@ func (s *stream) Close(why live.EndReason) {
 	}
 }
 
-// Progress implements live.Follower. The node tells it as a message.
+// Progress returns false, because the serving node sends progress as messages.
 func (s *stream) Progress() (live.Progress, bool) { return live.Progress{}, false }
 
-// NextBatch implements live.Follower. Where the node is not reached the stream ends, and the
-// snapshot begins again.
+// NextBatch requests a batch in the background. If that fails, the stream ends and
+// the snapshot restarts.
 func (s *stream) NextBatch() {
 	err := s.f.r.spawn(func() {
 		if err := s.more.NextBatch(); err != nil {
@@ -254,7 +252,6 @@ func (s *stream) NextBatch() {
 	}
 }
 
-// LoadOlder implements live.Follower.
 func (s *stream) LoadOlder(count int) error {
 	err := s.more.LoadOlder(count)
 	if err == nil {
@@ -265,13 +262,10 @@ func (s *stream) LoadOlder(count int) error {
 	return err
 }
 
-// ID implements live.Follower.
 func (s *stream) ID() ident.LiveID { return s.Info().ID }
 
-// Shard implements live.Follower.
 func (s *stream) Shard() ident.ShardID { return s.shard }
 
-// Info implements live.Follower.
 func (s *stream) Info() live.Info {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +274,6 @@ func (s *stream) Info() live.Info {
 	return i
 }
 
-// Known implements live.Follower.
 func (s *stream) Known() live.Known {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -289,7 +282,6 @@ func (s *stream) Known() live.Known {
 	return k
 }
 
-// Columns implements live.Follower.
 func (s *stream) Columns() []result.Column {
 	s.mu.Lock()
 	defer s.mu.Unlock()

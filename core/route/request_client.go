@@ -22,14 +22,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
-// funcRequest is the name of the call that runs a request, or a part of one. Its data are the
-// binary arguments, and then for each statement its text, its number of parameters and those.
+// funcRequest is the call that runs a request, or a part of one. Its data is the binary
+// requestArgs, and then each statement's text, parameter count and parameters.
 const funcRequest = "request"
 
-// funcRun is funcRequest with arguments and results in JSON. Hosted sessions use this form.
+// funcRun is funcRequest with arguments and results in JSON, for hosted sessions.
 const funcRun = "run"
 
-// asked are the arguments of funcRequest and funcRun.
+// requestArgs are the arguments of funcRequest and funcRun; see exec.Request.
 type requestArgs struct {
 	Identity   session.Identity      `json:"identity"`
 	Remote     string                `json:"remote,omitempty"`
@@ -48,14 +48,15 @@ type requestArgs struct {
 	Called     string                `json:"called,omitempty"`
 	MySQL      *mysqlSession         `json:"mysql,omitempty"`
 	Progress   *sessionwire.Progress `json:"progress,omitempty"`
-	// IDs has the indexes of the parameters that are ids, counted over all statements.
+	// IDs has the indexes, across all statements, of the parameters that are user or
+	// group ids. The encoding of values does not preserve that mark.
 	IDs []int `json:"ids,omitempty"`
 
 	Label  string `json:"label,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// callOf returns the call of funcRequest or funcRun for a request.
+// requestCall encodes req as a call of name, which is funcRequest or funcRun.
 func requestCall(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
 	a := requestArgs{
 		Identity: id, Remote: req.Remote, Namespace: req.Namespace, RequestID: req.RequestID,
@@ -83,7 +84,7 @@ func requestCall(name string, id session.Identity, req *exec.Request) (c *remote
 	return c, nil
 }
 
-// usualCall is a size in bytes that the data of most requests stay below.
+// typicalCallBytes is the initial buffer size for encoding a request.
 const typicalCallBytes = 512
 
 func idIndexes(req *exec.Request) (indexes []int) {
@@ -102,7 +103,7 @@ func idIndexes(req *exec.Request) (indexes []int) {
 	return indexes
 }
 
-// markIDs is the inverse of idIndexes.
+// markIDs marks the parameters at indexes as ids again; see requestArgs.IDs.
 func markIDs(queries []exec.Query, indexes []int) {
 	n := 0
 	for _, q := range queries {
@@ -124,7 +125,7 @@ func appendQuery(dst []byte, sql string, params []value.Value) []byte {
 	return dst
 }
 
-// read returns what a call asks for.
+// decodeRequest is the inverse of requestCall.
 func decodeRequest(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	a, queries, err := readArguments(c)
 	if err != nil {
@@ -155,7 +156,7 @@ func decodeRequest(c *remote.Call) (id session.Identity, req exec.Request, err e
 
 func readArguments(c *remote.Call) (a requestArgs, queries []byte, err error) {
 	if c.Func != funcRequest {
-		var args requestArgs // on the heap
+		var args requestArgs // separate from a, so that only this path allocates
 		err = json.Unmarshal(c.Args, &args)
 		return args, c.Data, err
 	}
@@ -186,11 +187,13 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 	return q, err
 }
 
-// keptAnswer is how much of an answer is read before any of it is told, in bytes. A node that
-// goes away before the end of a short one leaves nothing behind, and another is asked.
+// bufferedResponseBytes is how much of a response is buffered before the sink
+// receives any of it. A node that is lost before then leaves no partial results, so
+// a repeatable request can still go to another node.
 const bufferedResponseBytes = 1 << 20
 
-// call has a node run the request. It returns errUnknown if the node lacks funcRequest.
+// call runs the request on n, and passes the results to the sink. It declines with
+// errUnknownCall if n lacks funcRequest.
 func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) {
 	c, err := requestCall(funcRequest, fw.id, &fw.req)
 	if err != nil {
@@ -208,7 +211,7 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 		case !ok:
 			return outcomeOf(false, a.callErr), whyLost(a.callErr)
 		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
-			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
+			s.Error.Code == fault.Unsupported: // a node that has funcRequest always sends data
 			a.next()
 			return declined, errUnknownCall
 		}
@@ -220,7 +223,7 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 	}
 	err = a.deliver(fw.deliver)
 	if a.atEnd {
-		a.next() // reads the end of the answer, so that its connection is used again
+		a.next() // drain the response, so that its connection can be reused
 	}
 	if e := a.header.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != fw.req.Shard {
 		fw.neededShard = e.Shard
@@ -258,24 +261,24 @@ func whyLost(err error) error {
 	return err
 }
 
-// errCut is the outcome of a request whose answer was told in part.
+// errIncomplete reports a response that broke off after delivery had begun.
 var errIncomplete = fault.New(fault.ForwardFailed, "the response from another node was "+
 	"incomplete; send the statement again, which is safe for a write only if it has a request_id")
 
-// answer are the steps of a call.
+// responseReader decodes the steps (chunks) of a response into results.
 type responseReader struct {
-	binary bool // the call is of funcRequest
+	binary bool // the call is funcRequest, not its JSON form
 
 	callErr  error // returned by Wire.Call; set once next has returned false
 	buffered []*remote.Step
 	next     func() (*remote.Step, bool)
-	header   stepHeader // of the present step
-	finalErr error      // of the request, behind the present step
-	atEnd    bool       // there is no further step
+	header   stepHeader // of the current step
+	finalErr error      // the request's error, if the current step is the last
+	atEnd    bool       // the current step is the last
 	data     *serde.Values
 }
 
-// step goes on to the next step.
+// step advances to the next step of the response.
 func (a *responseReader) step() error {
 	var s *remote.Step
 	if len(a.buffered) > 0 {
@@ -315,8 +318,8 @@ func (a *responseReader) decode(s *remote.Step) (err error) {
 	return err
 }
 
-// updateProgress copies the progress from the last step, if both have one. It returns the place
-// where the rest of the request has to run, or nil.
+// updateProgress copies the last step's progress into p, if both exist. It returns
+// where the rest of the request must run, or nil if nothing was handed back.
 func (a *responseReader) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
 	if p != nil && a.header.Progress != nil {
 		*p = *a.header.Progress
@@ -325,14 +328,14 @@ func (a *responseReader) updateProgress(p *sessionwire.Progress) (e *replica.Els
 	return e
 }
 
-// tell gives sink all results, and returns the outcome.
+// deliver passes all results to sink, and returns the request's error.
 func (a *responseReader) deliver(sink exec.Sink) error {
 	for !a.atEnd {
 		if err := a.step(); err != nil {
 			return err
 		}
 		head := a.header.Result
-		if head == nil { // rows that nobody has read, or the end
+		if head == nil { // rows that the sink left unread, or the final step
 			continue
 		}
 		res := head.result()
@@ -346,14 +349,13 @@ func (a *responseReader) deliver(sink exec.Sink) error {
 	return a.finalErr
 }
 
-// rows are those of a result, as they come.
+// rows iterates over a result's rows as they arrive. It implements sqlengine.Rows.
 type rows struct {
 	a      *responseReader
 	result *exec.Result
 	row    []value.Value
 }
 
-// Next implements sqlengine.Rows.
 func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	a := r.a
 	for !a.data.More() {
@@ -361,7 +363,7 @@ func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 		case a.header.Last:
 			r.result.Warnings, a.header.Warnings = append(r.result.Warnings, a.header.Warnings...), nil
 			return nil, io.EOF
-		case a.atEnd: // in the middle of the rows
+		case a.atEnd: // the request failed before the last row
 			return nil, a.finalErr
 		}
 		if err := a.step(); err != nil {
@@ -381,5 +383,4 @@ func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	return r.row, nil
 }
 
-// Close implements sqlengine.Rows.
 func (r *rows) Close() error { return nil }

@@ -25,31 +25,31 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// part is what a step of an answer tells beside its data, which are values of rows: the
-// beginning of a result, or further rows of the last one.
+// stepHeader describes one step (chunk) of a response. The step's data holds row
+// values: of a new result if Result is set, and otherwise of the previous one.
 type stepHeader struct {
 	Result    *resultHeader `json:"result,omitempty"`
 	Last      bool          `json:"last,omitempty"`      // the result has no further rows
-	Untouched bool          `json:"untouched,omitempty"` // with an error: nothing was done
+	Untouched bool          `json:"untouched,omitempty"` // with an error: no statement ran
 
-	// Elsewhere, with Untouched, is the place that the node has found the statement to need.
+	// Elsewhere, set with Untouched, is where the statement must run instead.
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
 
-	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
+	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // the error's MySQL number
 	MySQLMessage string            `json:"mysql_message,omitempty"`
 
-	Progress *sessionwire.Progress `json:"progress,omitempty"` // in the last step
-	Session  *sessionReply         `json:"session,omitempty"`  // in the last step of funcRunInSession
+	Progress *sessionwire.Progress `json:"progress,omitempty"` // set in the last step
+	Session  *sessionReply         `json:"session,omitempty"`  // likewise, in a hosted session
 
-	// Warnings, with Last, are those that arose after the head of the result.
+	// Warnings, set with Last, are those that arose while the rows were read.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// head is an exec.Result without its rows.
+// resultHeader is the wire form of an exec.Result, without its rows.
 type resultHeader struct {
 	Kind      string            `json:"kind"`
 	Columns   []column          `json:"columns,omitempty"`
-	Rows      bool              `json:"rows,omitempty"` // it has some, or none of a SELECT
+	Rows      bool              `json:"rows,omitempty"` // it is a row set, even if an empty one
 	Affected  int64             `json:"affected,omitempty"`
 	Message   string            `json:"message,omitempty"`
 	AsUser    ident.UserID      `json:"as_user,omitempty"`
@@ -61,7 +61,7 @@ type resultHeader struct {
 	Unchanged int64             `json:"unchanged,omitempty"`
 }
 
-// column is a result.Column.
+// column is the wire form of a result.Column.
 type column struct {
 	Name      string     `json:"name"`
 	Kind      value.Kind `json:"kind"`
@@ -115,7 +115,7 @@ func (h *resultHeader) result() *exec.Result {
 	return res
 }
 
-// kinds are the kinds of statements by their names, since numbers may differ between releases.
+// kinds maps names to statement kinds, whose numbers may differ between releases.
 var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 	all := make(map[string]dialect.Kind)
 	for _, k := range dialect.Kinds() {
@@ -124,20 +124,21 @@ var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 	return all
 })
 
-// pieceBytes is how much of the rows goes in one step.
+// stepBytes is the amount of row data at which a step is sent.
 const stepBytes = 32 << 10
 
-// sender sends results. The last step is kept until it is known what follows.
+// responseWriter encodes results as the steps of a response. It holds back the
+// latest step, so that the end of the request can share it.
 type responseWriter struct {
 	send    func(*remote.Step) error
-	binary  bool // the call is of funcRequest
+	binary  bool // the call is funcRequest, not its JSON form
 	header  stepHeader
 	data    []byte
-	pending bool   // part and data wait
-	step    []byte // the data of a binary step
+	pending bool   // header and data have not been sent yet
+	step    []byte // buffer for encoding a binary step
 }
 
-// senders has those whose buffers can be used again.
+// responseWriters pools writers, to reuse their buffers.
 var responseWriters = sync.Pool{New: func() any { return new(responseWriter) }}
 
 func (s *responseWriter) release() {
@@ -147,7 +148,7 @@ func (s *responseWriter) release() {
 	}
 }
 
-// flush sends what waits, as a part of end.
+// flush stores the pending header and data in end, and sends it.
 func (s *responseWriter) flush(end *remote.Step) error {
 	if err := s.encode(end); err != nil {
 		return fault.Wrap(fault.Internal, err, "respond to another node")
@@ -183,7 +184,7 @@ func (s *responseWriter) noteMySQLNumber(err error) {
 	last.MySQL, last.MySQLMessage = e.MySQL(), e.MySQLMessage()
 }
 
-// lastPart returns the part that the last step will have.
+// lastHeader returns the pending step's header, and starts a step if there is none.
 func (s *responseWriter) lastHeader() *stepHeader {
 	if !s.pending {
 		s.header, s.data, s.pending = stepHeader{}, s.data[:0], true
@@ -191,7 +192,7 @@ func (s *responseWriter) lastHeader() *stepHeader {
 	return &s.header
 }
 
-// result is an exec.Sink.
+// result writes one result and all its rows.
 func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
 	if s.pending {
 		if err := s.flush(&remote.Step{}); err != nil {
@@ -223,10 +224,10 @@ func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
 }
 
 const (
-	// reservedSlots is the number of extra forwarded requests for operators.
+	// reservedSlots is the number of slots beyond Options.AtOnce for operators.
 	reservedSlots = 16
-	// slotWait is how long a forwarded request waits for a slot. After that its sender tries the
-	// other replicas, and then this node again.
+	// slotWait is how long a forwarded request waits for a slot. After that, its
+	// sender tries the other replicas, and then this node again.
 	slotWait = time.Second
 )
 
@@ -234,7 +235,8 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 	"forwarded requests (limits.requests_in_flight, shared between users); send fewer at once, or "+
 	"try again")
 
-// answer runs a request of another node, as far as this node can; it is a remote.Handler.
+// serveRequest handles funcRequest. It runs statements until one needs another
+// node, and hands the rest back. It never forwards, so requests can't loop.
 func (r *Router) serveRequest(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
@@ -273,7 +275,7 @@ func (r *Router) serveRequest(
 			"request_id", cmp.Or(req.Called, req.RequestID), "trace_id", req.Trace.ID(), "error", err)
 	}
 	if err != nil && s.pending && !s.header.Last {
-		s.pending = false // what is left of a result that failed
+		s.pending = false // drop the unsent rows of the result that failed
 	}
 	if s.noteMySQLNumber(err); req.Progress != nil {
 		s.lastHeader().Progress = req.Progress
@@ -281,7 +283,7 @@ func (r *Router) serveRequest(
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
-// guarded runs f. A panic is an error like another.
+// recoverPanic runs f, and turns a panic into a logged INTERNAL error.
 func (r *Router) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

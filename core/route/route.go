@@ -1,15 +1,13 @@
-// Package route runs requests where their rows are: on this node by a plain call, and where
-// that can't be, on another node of the cluster. That node is sent the request with the
-// identity which this one has verified, and what comes back are the same results, a piece at
-// a time, as fast as they are taken. Live queries are followed in the same way.
+// Package route runs requests and live queries on a node that has their rows.
+// Embedded engines, HTTP and WebSockets all go through it.
 //
-// A request goes to one node after another only while it is certain that nothing was done, or
-// when it does no harm to do it twice. The other node runs its statements as far as it can, and
-// hands back the rest. An embedded engine, HTTP and WebSockets all come by here.
+// Work that this node can do is a plain function call. Other work is forwarded with
+// the identity that this node has verified, and results stream back as fast as the
+// caller reads them. [Router.Run] has the rules for retries, write.go explains a
+// whole write, and docs/format/route.md has the wire format.
 //
-// A Router owns the goroutines of live queries that other nodes have open, or that are on their
-// way to where their shard is; Close waits for them. docs/format/route.md has what goes between
-// nodes.
+// A Router owns the goroutines of remote sessions, and of live queries that are
+// remote, merged or being reopened. Close waits for them.
 package route
 
 import (
@@ -40,89 +38,90 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Here runs requests on this node. core/exec.Executor does.
+// Here runs requests on this node. core/exec.Executor implements it.
 type Here interface {
 	Run(ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink) error
 	Subscribe(ctx context.Context, id session.Identity, sub exec.Subscription) (
 		*live.Subscription, error)
-	// Joined returns the groups that may have a user as a member, and since when.
+	// Joined returns the groups that may have u as a member, with the join times.
 	Joined(u ident.UserID) (map[ident.GroupID]time.Time, error)
 }
 
-// refuser is a Here that also counts the requests which no node has answered.
+// refusalCounter is a Here whose metrics also count requests that no node ran.
 type refusalCounter interface{ Refuse(fault.Code) }
 
 var _ refusalCounter = (*exec.Executor)(nil)
 
-// Places tells where shards are. core/engine.Engine does.
+// Places reports which nodes have a shard. core/engine.Engine implements it.
 type Places interface {
-	// NodeID is this node.
+	// NodeID returns the id of this node.
 	NodeID() ident.NodeID
-	// Leader returns the node that leads a shard, 0 for unknown.
+	// Leader returns a shard's leader, or 0 if it is unknown, and the Raft term.
 	Leader(s ident.ShardID) (ident.NodeID, uint64)
-	// Holders returns the nodes that have a replica of a shard, in the order in which to try them.
+	// Holders returns the nodes with a replica of s, in the order to try them.
 	Holders(s ident.ShardID) []cluster.Node
 }
 
-// Former runs requests on nodes of release 0.1, which know no calls of this package.
+// Former is the client for nodes of release 0.1, which lack this package's calls.
 type Former interface {
-	// Run has a node run a request. answered says that it has, at least as far as sink was told,
-	// and err is the outcome then; else err is why there is none, a *remote.Untouched where
-	// nothing was done.
+	// Run sends a request to a node. If answered is true, the node responded and err
+	// is the request's result. Otherwise err is why the call failed, and a
+	// *remote.Untouched if nothing ran.
 	Run(ctx context.Context, to cluster.Node, id session.Identity, req exec.Request,
 		sink exec.Sink) (answered bool, err error)
-	// Follow has a node open a live query, and gives l what it tells until that ends or ctx does.
+	// Follow opens a live query on a node, and passes its messages to l until the
+	// query or ctx ends.
 	Follow(ctx context.Context, to cluster.Node, id session.Identity, sub exec.Subscription,
 		l Listener) error
 }
 
-// Options are what a Router works with. A server alone needs Here only.
+// Options configure a Router. A standalone server needs only Here.
 type Options struct {
 	Here   Here
 	Places Places
-	Nodes  *remote.Nodes // have this node run requests of others; nil for none
-	Wire   remote.Wire   // nil when no other node can be asked
+	Nodes  *remote.Nodes // receives the calls of other nodes; nil accepts none
+	Wire   remote.Wire   // sends calls to other nodes; nil on a standalone server
 	Former Former        // for nodes of release 0.1; the server leaves it nil
-	Shards int           // of users, if DB is nil
-	Groups int           // most that a live query over ns.groups.t follows; 1000
-	// DB has the current mapping of owners to shards. store.DB does.
+	Shards int           // number of user shards; used only if DB is nil
+	Groups int           // limit on groups in a query over ns.groups.t; default 1000
+	// DB supplies the current mapping of owners to shards. store.DB implements it.
 	DB interface{ Layout() keyspace.Layout }
-	// Inbox describes the groups of a user who has more; with nil, the oldest are followed.
+	// Inbox ranks the groups of a user who has more than Groups; nil prefers the oldest.
 	Inbox *inbox.Inspector
-	// Timeout is how long a request is tried where no node takes it; 10 seconds.
+	// Timeout is how long to look for a node that accepts a request; default 10s.
 	Timeout time.Duration
-	// AtOnce is how many requests of other nodes are run at once; 512.
+	// AtOnce limits concurrent requests from other nodes; default 512.
 	AtOnce int
-	Total  *live.Budget // of what waits for those who follow something; nil for no limit
+	Total  *live.Budget // counts the bytes queued for all subscribers; nil for no limit
 	// Memory is charged for the requests of live queries, and for their messages between nodes. It
 	// may be nil.
 	Memory *memory.Budget
 	Logger *slog.Logger // nil discards
 }
 
-// Router runs requests where their rows are. It is safe for concurrent use.
+// Router runs requests on a node that has their rows. It is safe for concurrent use.
 type Router struct {
 	opts  Options
-	slots *fair.Slots // for the requests of other nodes
+	slots *fair.Slots // limits concurrent requests from other nodes
 
 	sent, failed atomic.Int64
-	changes      sharedChanges // of live queries that other nodes serve
+	changes      sharedChanges // cache of changes decoded from other nodes
 
-	ctx     context.Context // of live queries that others have open; ends with Close
+	ctx     context.Context // parent of remote live queries and sessions; ends with Close
 	cancel  context.CancelFunc
-	serving context.Context // of those that are open here for others; ends with Leave
+	serving context.Context // parent of those that this node serves; ends with Leave
 	leave   context.CancelFunc
-	served  sync.Map // of ident.LiveID: a *live.Subscription, those that are open here for others
+	served  sync.Map // ident.LiveID to *live.Subscription, served to other nodes
 
-	hosted      sync.Map // of *hostedSession, by id
+	hosted      sync.Map // session id to *hostedSession
 	hostedCount atomic.Int64
 
 	wg     sync.WaitGroup
 	mu     sync.Mutex
-	closed bool // nothing is added to wg any more
+	closed bool // Close was called, so spawn starts no more goroutines
 }
 
-// New returns a Router, which is closed after use. Live queries end with ctx.
+// New returns a Router, which the caller must close. Its live queries end with ctx.
 func New(ctx context.Context, o Options) *Router {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	o.AtOnce, o.Groups = cmp.Or(o.AtOnce, 512), cmp.Or(o.Groups, 1000)
@@ -153,12 +152,12 @@ func (r *Router) layout() keyspace.Layout {
 	return r.opts.DB.Layout()
 }
 
-// Leave ends the live queries that other nodes follow here, and refuses further ones: the nodes
-// go on elsewhere. It may be called more than once.
+// Leave ends the live queries and sessions that this node serves for other nodes,
+// and refuses new ones. Those nodes reopen the queries elsewhere. It is idempotent.
 func (r *Router) Leave() { r.leave() }
 
-// Close ends all live queries but those that the hub of this node has, and returns when all
-// goroutines have ended.
+// Close ends all live queries except those served directly by this node's hub, and
+// waits for the Router's goroutines.
 func (r *Router) Close() {
 	r.mu.Lock()
 	r.closed = true
@@ -170,8 +169,7 @@ func (r *Router) Close() {
 
 var errStopping = fault.New(fault.ShuttingDown, "the node is shutting down")
 
-// begin runs f on a goroutine that Close waits for. It returns errStopping if
-// the Router is closed.
+// spawn runs f on a goroutine that Close waits for. After Close it returns errStopping.
 func (r *Router) spawn(f func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,12 +180,30 @@ func (r *Router) spawn(f func()) error {
 	return nil
 }
 
-// Sent returns how many requests went to other nodes since the start.
+// Sent returns the numbers of calls forwarded and failed since New.
 func (r *Router) Sent() cluster.Sent {
 	return cluster.Sent{Forwarded: r.sent.Load(), Failed: r.failed.Load()}
 }
 
-// Run runs the statements of a request and gives each result to sink; see exec.Executor.Run.
+// Run runs a request and passes each result to sink; see exec.Executor.Run.
+//
+// It tries this node first, unless runAroundBrokenLink applies. A *replica.Elsewhere
+// means that the next statement has not run and needs another node. Run then retries in
+// rounds, roundPause apart: each candidate node, and then this node again, which may
+// have become the leader. A retry is safe in three cases:
+//
+//   - Nothing ran, because the node declined, was overloaded or was not reached.
+//   - The node handed back the rest of a script. Request.Progress makes the next
+//     node skip the statements that have run.
+//   - The node was lost, but the request only reads, or has a request id under which
+//     its writes are deduplicated. Any other lost request fails at once, with an
+//     error saying that it may have taken effect.
+//
+// Run never retries an error that a node returned as the request's result, or a
+// response that sink has begun to receive. It gives up after Options.Timeout, which
+// does not interrupt a running call. That time restarts when a script makes
+// progress, or when a round takes over half of it and is then declined. A request
+// for one particular node gets a single attempt.
 func (r *Router) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) error {
@@ -195,7 +211,7 @@ func (r *Router) Run(
 		return r.opts.Here.Run(ctx, id, req, sink)
 	}
 	var err error
-	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session has tried this node
+	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session already tried this node
 		err, p.Elsewhere = p.Elsewhere, nil
 	} else if p == nil && req.Session == nil { // a session forwards its own requests
 		req.Progress = new(sessionwire.Progress)
@@ -208,7 +224,7 @@ func (r *Router) Run(
 		return err
 	}
 	switch lease := readset.LeaseOf(ctx); {
-	case lease != nil && lease.Shard == e.Shard: // this node no longer leads that shard
+	case lease != nil && lease.Shard == e.Shard: // this node lost the lease's shard
 		return r.unanswered(readset.ErrLeaseLost)
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
 		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and a statement in a transaction "+
@@ -234,8 +250,8 @@ func nextStatement(req *exec.Request) int {
 	return req.Progress.Next
 }
 
-// unanswered counts a request that fails without an answer from any node, and returns err. All
-// other requests are counted by the node that runs them.
+// unanswered counts err in the metrics and returns it. It is for requests that no
+// node answered; the others are counted by the node that runs them.
 func (r *Router) unanswered(err error) error {
 	if here, ok := r.opts.Here.(refusalCounter); ok {
 		here.Refuse(fault.CodeOf(err))
@@ -347,15 +363,15 @@ func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
 	}
 }
 
-// resultsBefore returns the number of results before the first statement that has not run.
+// resultsBefore returns the number of results of the statements that have run.
 func (fw *forwarder) resultsBefore() int {
-	if fw.req.Atomic { // its BEGIN has none
+	if fw.req.Atomic { // the implicit BEGIN is statement 0, and has no result
 		return max(nextStatement(&fw.req)-1, 0)
 	}
 	return nextStatement(&fw.req)
 }
 
-// gaveUp is GaveUp, with a warning where a node may have run a write before it went away.
+// gaveUp is GaveUp, plus a warning if a lost node may have committed the write.
 func (fw *forwarder) gaveUp(e *replica.Elsewhere, last error) error {
 	err := GaveUp(fw.r.opts.Places, fw.r.opts.Timeout, e, last)
 	if !fw.req.Retry || fw.req.RequestID == "" {
@@ -366,8 +382,8 @@ func (fw *forwarder) gaveUp(e *replica.Elsewhere, last error) error {
 		"committed", f.Message)
 }
 
-// GaveUp returns what a client is told when no node took a request in time. last is why the
-// last node did not, nil when there was none to ask.
+// GaveUp returns the client's error when no node accepted a request in time. last
+// is the error of the last failed attempt, or nil if there was none.
 func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) error {
 	leader, _ := p.Leader(e.Shard)
 	switch {
@@ -438,14 +454,15 @@ func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (outcome, erro
 	return outcomeOf(answered, err), err
 }
 
-// unknown reports whether a node did not understand a call: one of the former release reads
-// no data behind a line.
+// isUnknownCall reports whether a node rejected a call as malformed, as release 0.1
+// does with any call that has binary data.
 func isUnknownCall(err error) bool {
 	var untouched *remote.Untouched
 	return errors.As(err, &untouched) && fault.Is(err, fault.MalformedRequest)
 }
 
-// take gives the sink a result. An error of it is about the statement, as exec has them.
+// deliver passes a result to the sink. Like package exec, it adds the statement's
+// number to the sink's error.
 func (fw *forwarder) deliver(res *exec.Result) error {
 	fw.delivered++
 	err := fw.sink(res)
@@ -472,21 +489,21 @@ func Candidates(p Places, e *replica.Elsewhere) []cluster.Node {
 	}
 	leader, _ := p.Leader(e.Shard)
 	nodes := slices.Clone(p.Holders(e.Shard))
-	// Without a replica, this node has only a hint of the leader.
+	// Without a replica, this node's idea of the leader may be stale, so try them all.
 	_, holds := cluster.Find(nodes, p.NodeID())
 	return slices.DeleteFunc(nodes, func(n cluster.Node) bool {
 		return n.ID == p.NodeID() || e.Leader && holds && n.ID != leader
 	})
 }
 
-// onlyNamesRows reports whether a request is one query or write, whose plan finds the shards that
-// it needs.
+// onlyNamesRows reports whether a request is a single query or write. Only planning
+// such a statement shows which shards it needs.
 func onlyNamesRows(req *exec.Request) bool {
 	stmts, err := req.Statements()
 	return err == nil && len(stmts) == 1 && stmts[0].Node == nil
 }
 
-// repeatable reports whether a request does no harm when it is run twice.
+// repeatable reports whether it is safe to run a request twice.
 func repeatable(req *exec.Request) bool { return req.RequestID != "" || onlyReads(req) }
 
 func onlyReads(req *exec.Request) bool {

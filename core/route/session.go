@@ -23,12 +23,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// A node hosts a session for another node for as long as a call of funcSession lasts. So the
-// session's transaction and locks end as soon as the client or its node goes away, without leases.
+// These calls let a node host a session for another node. The session lasts as long
+// as the call of funcSession, so its transaction and locks end as soon as the
+// client or its node goes away, without leases.
 const (
 	funcSession          = "session"
 	funcRunInSession     = "run_in_session"
-	funcRunPartInSession = "run_part_in_session" // release 0.3 would run all parts
+	funcRunPartInSession = "run_part_in_session" // separate, as release 0.3 would run all parts
 	funcInterrupt        = "interrupt_in_session"
 )
 
@@ -37,7 +38,7 @@ const maxHostedSessions = 50_000
 
 var _ exec.SessionRouter = (*Router)(nil)
 
-// sessionOpener is a Here that has sessions.
+// sessionOpener is a Here that can create sessions.
 type sessionOpener interface{ NewSession() *exec.Session }
 
 // mysqlSession is a result.MySQLSession with its variables encoded.
@@ -73,12 +74,13 @@ func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
 	return out, nil
 }
 
-// sessionRequest are the arguments of funcRunInSession. Those of funcInterrupt are the first two.
+// sessionRequest holds the arguments of funcRunInSession. funcInterrupt uses only
+// Session and Number.
 type sessionRequest struct {
 	Session string               `json:"session"`
 	Number  uint64               `json:"number,omitempty"` // counts the session's requests from 1
 	Options *sessionwire.Options `json:"options,omitempty"`
-	Request json.RawMessage      `json:"request"` // as for funcRun
+	Request json.RawMessage      `json:"request"` // requestArgs in JSON
 }
 
 // sessionReply is part of the last step of a response to funcRunInSession.
@@ -89,14 +91,14 @@ type sessionReply struct {
 
 // hostedSession is a session of this node that another node uses.
 type hostedSession struct {
-	life    context.Context // of the call that keeps it open
+	life    context.Context // ends with the call of funcSession
 	mu      sync.Mutex      // held while a request runs, and while the session is closed
 	session *exec.Session
 
 	interrupts interrupts
 }
 
-// hostSession keeps a session open until the call ends. It is a remote.Handler.
+// hostSession handles funcSession: it keeps a session open until the call ends.
 func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*remote.Step) error,
 ) error {
 	count := r.hostedCount.Add(1)
@@ -126,9 +128,9 @@ func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*rem
 	return nil
 }
 
-// runInSession runs a request in a hosted session. It is a remote.Handler. It takes none of the
-// router's slots: statements that wait for a lock could use them up, and block the COMMIT that
-// they wait for. A session runs one request at a time.
+// runInSession handles funcRunInSession, one request per session at a time. It
+// takes none of the router's slots: statements that wait for a lock could use them
+// up, and block the COMMIT that they wait for.
 func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
 	var args sessionRequest
@@ -170,7 +172,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	} else if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
 		r.opts.Logger.Error("a forwarded request failed", "trace_id", req.Trace.ID(), "error", err)
 	}
-	if !s.header.Last { // drop what is left of a result that failed
+	if !s.header.Last { // drop the unsent rows of a result that failed
 		s.header, s.data = stepHeader{}, nil
 	}
 	s.pending, s.header.Session, s.header.Progress = true, reply, req.Progress
@@ -191,7 +193,7 @@ type remoteSession struct {
 	router *Router
 	node   cluster.Node
 	id     string
-	cancel context.CancelFunc // ends the call that keeps it open
+	cancel context.CancelFunc // ends the call of funcSession, which closes the session
 	sent   uint64             // the number of its latest request
 }
 
@@ -233,10 +235,10 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 	return nil, err
 }
 
-// Close implements exec.RemoteSession.
 func (s *remoteSession) Close() { s.cancel() }
 
-// Run implements exec.RemoteSession.
+// Run sends a request to the session's host. It never retries, because the
+// session's transaction and locks are lost with the host.
 func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) (sessionwire.State, error) {
@@ -258,7 +260,7 @@ func (s *remoteSession) Run(
 	defer endCall()
 	a, stop := s.router.startCall(callCtx, s.node, c)
 	defer stop()
-	// The state comes last, so the response is read to its end even after the sink has failed.
+	// The session's state comes last, so read to the end even if the sink fails.
 	var sinkErr error
 	err = a.deliver(func(res *exec.Result) error {
 		if sinkErr == nil {
@@ -266,7 +268,7 @@ func (s *remoteSession) Run(
 		}
 		return nil
 	})
-	a.next() // reads the end of the response, so that its connection is used again
+	a.next() // drain the response, so that its connection can be reused
 	a.updateProgress(req.Progress)
 	reply := a.header.Session
 	switch {
@@ -280,7 +282,7 @@ func (s *remoteSession) Run(
 	case err == nil:
 		err = sinkErr
 	case ctx.Err() != nil && fault.Is(err, fault.Cancelled):
-		err = ctx.Err() // which may be a timeout
+		err = ctx.Err() // the host can't distinguish a timeout from a cancellation
 	}
 	return reply.State, err
 }

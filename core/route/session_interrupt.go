@@ -10,9 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
-// A request in a hosted session is cancelled by a second call, and not by dropping its own. Its
-// response ends with the session's state, and without that the session would have to be closed:
-// KILL QUERY or max_execution_time would cost the transaction and all locks.
+// A request in a hosted session is cancelled by a second call, not by dropping its
+// own call. Its response ends with the session's state, without which the session
+// would have to be closed: KILL QUERY or max_execution_time would cost the
+// transaction and all locks.
 
 // interruptTime is how long the response may take after a request was cancelled.
 const interruptTime = 2 * time.Second
@@ -21,12 +22,12 @@ const interruptTime = 2 * time.Second
 // before its request, or after the next one has begun.
 type interrupts struct {
 	mu        sync.Mutex
-	cancelled uint64 // the highest number that was cancelled
+	cancelled uint64 // the highest request number that was cancelled
 	running   uint64
-	cancel    context.CancelFunc // of running
+	cancel    context.CancelFunc // cancels the request with the number in running
 }
 
-// begin returns the context of a request.
+// begin returns a context that interrupt(number) cancels, even if that came first.
 func (in *interrupts) begin(ctx context.Context, number uint64) (
 	context.Context, context.CancelFunc,
 ) {
@@ -51,7 +52,7 @@ func (in *interrupts) interrupt(number uint64) {
 	}
 }
 
-// interruptInSession cancels a request in a hosted session. It is a remote.Handler.
+// interruptInSession handles funcInterrupt: it cancels a hosted session's request.
 func (r *Router) interruptInSession(
 	_ context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {

@@ -14,30 +14,34 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// place is how far somebody is who follows all groups of a user: up to which seq everything was
-// told of each shard, and of groups apart that had more to tell at that moment. As a cursor it is
-// a text that grows with the shards, hardly with the groups. Which groups there are is told by a
-// sum of their ids and by when the user has joined the last of them; of who has left one since it
-// is not known which, and so the live query begins anew.
+// mergedCursor is a subscriber's position in all of a user's groups.
+//
+// It stores one seq per shard, and a group's own seq only if that group had
+// messages waiting or is served by another node. The set of groups is only a
+// checksum and the latest join time, which keeps the cursor small. That is enough
+// to recognize groups joined since. If the user has left a group, the checksum does
+// not show which, so the query restarts with a snapshot.
 type mergedCursor struct {
-	groups    uint64    // the sum of idSum of each
-	newest    time.Time // when the last of them was joined
+	groups    uint64    // checksum: the sum of hashID over all groups
+	newest    time.Time // the latest join time of those groups
 	delivered map[ident.ShardID]clock.Seq
-	perGroup  map[ident.GroupID]clock.Seq // 0 for a group of which a part was told
+	perGroup  map[ident.GroupID]clock.Seq // overrides delivered; 0 means only some rows were sent
 }
 
-// placeVersion begins a cursor, in base64url without padding. Behind it are groups in 8 bytes,
-// and as varints newest in microseconds, the number of shards, and of each its number and what was
-// told; then, for each group apart, the length of its id, the id and what was told.
+// cursorVersion is a cursor's first byte. Then come groups (8 bytes), newest in
+// microseconds, the number of shards, and each shard's id and seq. Each entry of
+// perGroup follows as the id's length, the id and the seq. Those numbers are
+// varints, and the whole is in base64url without padding.
 const cursorVersion = 1
 
 func hashID(g ident.GroupID) uint64 {
 	h := fnv.New64a()
-	h.Write([]byte(g)) // which never fails
+	h.Write([]byte(g)) // never fails
 	return h.Sum64()
 }
 
-// add notes a group of which all was told up to a seq, and no more has happened.
+// add records a group on shard s that has no messages waiting. The shard gets the
+// lowest seq of such groups, so that a resume misses nothing.
 func (p *mergedCursor) add(g ident.GroupID, since time.Time, s ident.ShardID, delivered clock.Seq) {
 	p.addMembership(g, since)
 	if p.delivered == nil {
@@ -48,7 +52,7 @@ func (p *mergedCursor) add(g ident.GroupID, since time.Time, s ident.ShardID, de
 	}
 }
 
-// addApart notes a group that has more to tell.
+// addPerGroup records a group that needs its own seq.
 func (p *mergedCursor) addPerGroup(g ident.GroupID, since time.Time, delivered clock.Seq) {
 	p.addMembership(g, since)
 	if p.perGroup == nil {
@@ -64,7 +68,7 @@ func (p *mergedCursor) addMembership(g ident.GroupID, since time.Time) {
 	}
 }
 
-// String returns the cursor.
+// String encodes the cursor; see cursorVersion.
 func (p *mergedCursor) String() string {
 	b := binary.BigEndian.AppendUint64([]byte{cursorVersion}, p.groups)
 	b = binary.AppendVarint(b, max(p.newest.UnixMicro(), 0))
@@ -80,7 +84,7 @@ func (p *mergedCursor) String() string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// readPlace reads a cursor; ok is false for what is none.
+// parseCursor is the inverse of String. ok is false for an invalid cursor.
 func parseCursor(cursor string) (p mergedCursor, ok bool) {
 	b, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || len(b) < 9 || b[0] != cursorVersion {
@@ -118,8 +122,8 @@ func parseCursor(cursor string) (p mergedCursor, ok bool) {
 	return p, ok
 }
 
-// holds reports whether the place is one of the groups that a user belongs to now, but for those
-// that were joined since.
+// matches reports whether joined has exactly the cursor's groups, apart from those
+// joined later.
 func (p *mergedCursor) matches(joined map[ident.GroupID]time.Time) bool {
 	sum := uint64(0)
 	for g, since := range joined {
@@ -130,13 +134,13 @@ func (p *mergedCursor) matches(joined map[ident.GroupID]time.Time) bool {
 	return sum == p.groups
 }
 
-// knows reports whether a group that was joined at some time is one of the place.
+// covers reports whether a group joined at since is old enough to be in the cursor.
 func (p *mergedCursor) covers(since time.Time) bool {
 	return since.UnixMicro() <= p.newest.UnixMicro()
 }
 
-// shardOf returns the shard that a group was on when the cursor was made. That is the newest one
-// that the cursor names, among those that have had the group or will get it.
+// shardOf returns the shard that g was on when the cursor was made. Splits move
+// groups, so it picks the newest of g's past and future shards in the cursor.
 func (p *mergedCursor) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID {
 	found := ident.SystemShard
 	for l.Count = l.Initial; l.Count < 2*store.MaxShards; l = l.Doubled() {
@@ -147,7 +151,7 @@ func (p *mergedCursor) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID
 	return found
 }
 
-// of returns up to which seq all of a group was told, false for nowhere.
+// seqOf returns the seq after which g resumes, or false if it needs a snapshot.
 func (p *mergedCursor) seqOf(g ident.GroupID, since time.Time, s ident.ShardID) (clock.Seq, bool) {
 	if !p.covers(since) {
 		return 0, false

@@ -26,6 +26,7 @@
 //  6. Other users can add the user to groups and fill them, so that must not end
 //     the query. Groups beyond Env.MaxGroups, and untrusted groups that fail, are
 //     omitted: they count as left, and the subscriber is sent their number.
+//     Package inbox defines which groups are trusted, and which to omit.
 //
 // One goroutine at a time, started with Env.Go, opens parts. All merging happens
 // in Poll, on the subscriber's goroutine.

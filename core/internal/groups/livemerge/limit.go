@@ -12,27 +12,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// Other users decide which groups a user belongs to and what is in them, so neither may end the
-// user's live query over all groups. It omits groups instead, and reports how many.
-
 const (
-	// While the user has too many groups, the choice is repeated so that a group with new messages
-	// can enter. The pause in between is at least minChoicePause, and choicePauseFactor times as
-	// long as choosing took, which bounds the processor time that a flood of groups can cost.
+	// While the user has too many groups, the selection is repeated so that a group
+	// with new messages can enter. The pause is at least minChoicePause, and
+	// choicePauseFactor times as long as selecting took, which bounds the CPU cost.
 	minChoicePause    = time.Second
 	choicePauseFactor = 20
 
-	trustTimeout = 5 * time.Second // for looking up whether groups are trusted
+	trustTimeout = 5 * time.Second // bounds the lookup of whether groups are trusted
 )
 
-// selection is the set of groups that a live query follows.
+// selection is the set of groups that a query subscribes to.
 type selection struct {
-	joined map[ident.GroupID]time.Time // the groups, and since when the user belongs to each
-	// pause is the time until the next choice, or 0 if the user is within the limit.
+	joined map[ident.GroupID]time.Time // the groups, with the user's join times
+	// pause is the time until the next selection, or 0 if the user is within the limit.
 	pause time.Duration
 }
 
-// selectGroups returns the groups to follow, and updates the number of omitted ones.
+// selectGroups returns the groups to subscribe to, and updates q.omitted.
 func (q *Query) selectGroups(ctx context.Context) (selection, error) {
 	began := time.Now()
 	all, err := q.env.Joined(q.user)
@@ -41,7 +38,7 @@ func (q *Query) selectGroups(ctx context.Context) (selection, error) {
 	}
 	q.mu.Lock()
 	maps.DeleteFunc(q.failedGroups, func(id ident.GroupID, since time.Time) bool {
-		return !all[id].Equal(since) // the user has left it
+		return !all[id].Equal(since) // the failed membership has ended
 	})
 	for id := range q.failedGroups {
 		delete(all, id)
@@ -67,7 +64,8 @@ func (q *Query) selectGroups(ctx context.Context) (selection, error) {
 	return s, nil
 }
 
-// inspect describes groups. Without an Inspector, only the times of joining are known.
+// inspect returns the data for ranking groups. Without Env.Inbox, that is only the
+// join times.
 func (q *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
 	groups []inbox.Group, err error,
 ) {
@@ -80,7 +78,7 @@ func (q *Query) inspect(ctx context.Context, joined map[ident.GroupID]time.Time)
 	return groups, nil
 }
 
-// closeOmitted closes the parts that are not in s. To the subscriber, the user has left them.
+// closeOmitted closes the parts that are not in s. The subscriber sees a Leave.
 func (q *Query) closeOmitted(s selection) {
 	if s.pause == 0 {
 		return // the part of a group that was left ends by itself
@@ -120,9 +118,9 @@ func (q *Query) trustedAmongNew(s selection) map[ident.GroupID]bool {
 	return trusted
 }
 
-// omitFailed omits a group whose rows made the query fail, such as by exceeding the size of a
-// result or the user's memory, and reports whether the query goes on. A failure in a group that
-// the user trusts, or of the server itself, is not hidden: it ends the whole query.
+// omitFailed omits a group whose rows made its part fail, such as by exceeding a
+// memory limit, and reports whether the query continues. A failure in a group that
+// the user trusts, or of the server itself, ends the whole query.
 func (q *Query) omitFailed(p *part, end live.Ended) bool {
 	code := fault.CodeOf(end.Err)
 	noMemory := code == fault.SubscriptionLimit
@@ -137,7 +135,7 @@ func (q *Query) omitFailed(p *part, end live.Ended) bool {
 		return false // the subscriber gets the part's error
 	}
 	if len(groups) == 1 && groups[0].Trusted {
-		// A group that has become trusted is opened again, with the user's whole share.
+		// A group that has become trusted is reopened with the user's full memory share.
 		return noMemory && p.untrusted
 	}
 	q.omit(p.group, p.since)
@@ -151,15 +149,14 @@ func (q *Query) omit(id ident.GroupID, since time.Time) {
 	q.failedGroups[id] = since
 }
 
-// omittedGroups returns the number of the user's groups that are not followed.
 func (q *Query) omittedGroups() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.omitted
 }
 
-// withOmitted adds the number of omitted groups to an Ack, and a warning for clients that don't
-// know that field.
+// withOmitted adds the number of omitted groups to an Ack, and a warning for
+// clients that predate that field.
 func (q *Query) withOmitted(ack live.Ack) live.Ack {
 	q.reportedOmitted = q.omittedGroups()
 	if ack.OmittedGroups = q.reportedOmitted; ack.OmittedGroups > 0 {

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	maxPartsPerPoll   = 64      // that one Poll asks
+	maxPartsPerPoll   = 64      // bounds the work of one Poll
 	maxAnchorMessages = 32      // messages per poll of the anchor
-	defaultBatch      = 1000    // rows of a batch, where nobody says how many
-	batchBytes        = 1 << 20 // what a batch may have, beside the last rows of it
+	defaultBatch      = 1000    // rows per batch if the subscriber sets no size
+	batchBytes        = 1 << 20 // a batch is sent early once its rows reach this size
 )
 
 // Poll implements live.Follower.
@@ -38,7 +38,7 @@ func (q *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more b
 	if end == nil && failed != nil {
 		end = &live.Ended{Reason: live.Failed, Err: fault.From(failed)}
 	}
-	if end == nil && !opened { // a cursor says of all groups what the subscriber has of them
+	if end == nil && !opened { // a cursor must cover all groups, so wait for their parts
 		return msgs, false, nil
 	}
 	before := len(msgs)
@@ -56,7 +56,7 @@ func (q *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more b
 		if msgs, end, err = q.pollPart(ctx, p, msgs, most); err != nil {
 			q.wake(p)
 			end = nil
-			break // ctx has ended, which the next call says
+			break // ctx has ended; the next Poll returns that error
 		}
 	}
 	if err := q.chargeWaitingRows(); err != nil && end == nil {
@@ -66,7 +66,7 @@ func (q *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more b
 		if cursor := q.updateCursor(); !q.inSnapshot { // a partial snapshot can't be resumed
 			end.Groups = cursor
 		}
-		q.release(live.Unsubscribed)
+		q.Close(live.Unsubscribed)
 		return append(msgs, *end), false, nil
 	}
 	q.mu.Lock()
@@ -88,19 +88,19 @@ func (q *Query) Poll(ctx context.Context, most int) (msgs []live.Message, more b
 	return msgs, more, nil
 }
 
-// needsCursor reports whether a new cursor follows a message at once. A cursor is larger than a
-// piece of streamed text, so that waits for the next periodic one.
+// needsCursor reports whether a new cursor should follow m at once. Streamed text
+// waits for the periodic cursor, which is larger than a typical append.
 func needsCursor(m live.Message) bool {
 	c, ok := m.(live.Changed)
 	return !ok || c.Append == nil
 }
 
-// full reports whether the next batch of the snapshot has its size.
+// batchFull reports whether enough snapshot rows are buffered for a batch.
 func (q *Query) batchFull() bool {
 	return q.inSnapshot && (len(q.rows) >= q.batchSize || q.size >= batchBytes)
 }
 
-// chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
+// chargeWaitingRows charges for the rows that stay in memory until a later Poll.
 func (q *Query) chargeWaitingRows() error {
 	size := RowsSize(q.rows)
 	if q.midCommit != nil && q.midCommit.lastEntering != nil {
@@ -119,7 +119,7 @@ func RowsSize(rows [][]value.Value) (size int64) {
 	return size
 }
 
-// pollAnchor returns what the anchor tells of the query as a whole, and its end.
+// pollAnchor returns the anchor's Ack and Schema messages, and its Ended, if any.
 func (q *Query) pollAnchor(ctx context.Context) (
 	msgs []live.Message, end *live.Ended, err error,
 ) {
@@ -149,7 +149,7 @@ func (q *Query) pollAnchor(ctx context.Context) (
 	return msgs, nil, nil
 }
 
-// pollPart appends what a part tells, and returns an end that is that of the whole.
+// pollPart merges p's next messages into msgs. A non-nil end ends the whole query.
 func (q *Query) pollPart(ctx context.Context, p *part, msgs []live.Message, most int) (
 	_ []live.Message, end *live.Ended, err error,
 ) {
@@ -170,7 +170,7 @@ func (q *Query) pollPart(ctx context.Context, p *part, msgs []live.Message, most
 		m := p.msgs[0]
 		switch m.(type) {
 		case live.Resync, live.Ended:
-			if q.inSnapshot && p.hasSentRows { // its rows are in the snapshot, and go behind it
+			if q.inSnapshot && p.hasSentRows { // its rows can only be removed after the snapshot
 				q.markLoaded(p)
 			}
 		}
@@ -193,14 +193,14 @@ func (q *Query) pollPart(ctx context.Context, p *part, msgs []live.Message, most
 	return msgs, nil, nil
 }
 
-// hold has a part wait for the end of the snapshot.
+// hold postpones polling p until the merged snapshot is complete.
 func (q *Query) hold(p *part) {
 	if !p.held {
 		p.held, q.held = true, append(q.held, p)
 	}
 }
 
-// loaded notes that the snapshot of a part was taken.
+// markLoaded records that p adds no more snapshot rows.
 func (q *Query) markLoaded(p *part) {
 	if p.loaded {
 		return
@@ -211,14 +211,15 @@ func (q *Query) markLoaded(p *part) {
 	q.mu.Unlock()
 }
 
-// take appends what a message of a part is for the whole.
+// mergeMessage translates p's message m for the subscriber, and appends the result
+// to msgs. A non-nil end ends the whole query.
 func (q *Query) mergeMessage(p *part, m live.Message, msgs []live.Message) (
 	_ []live.Message, end *live.Ended,
 ) {
 	switch m := m.(type) {
 	case live.Batch:
 		if q.inSnapshot && len(m.Rows) > 0 && !sameColumns(p.source.Columns(), q.Columns()) {
-			// The table was altered, and only one of the two nodes knows it yet.
+			// The table was altered, and only one of the two nodes has applied that yet.
 			return msgs, &live.Ended{Reason: live.SchemaChanged}
 		}
 		p.hasSentRows = p.hasSentRows || len(m.Rows) > 0
@@ -231,7 +232,7 @@ func (q *Query) mergeMessage(p *part, m live.Message, msgs []live.Message) (
 			}
 		} else {
 			if len(m.Rows) > 0 && !p.loaded && p.lastEntering == nil && !p.entering {
-				// Who has a part of the group only learns so first.
+				// First send a cursor that marks the group as incomplete, in case of a disconnect.
 				p.entering = true
 				msgs = append(msgs, live.Progress{Groups: q.updateCursor(), OmittedGroups: q.omittedGroups()})
 			}
@@ -266,7 +267,7 @@ func (q *Query) mergeMessage(p *part, m live.Message, msgs []live.Message) (
 		if q.midCommit == p {
 			q.midCommit = nil
 		}
-		q.openNewParts() // the user may belong to the group again
+		q.openNewParts() // the user may have rejoined the group
 	}
 	return msgs, nil
 }
@@ -277,8 +278,8 @@ func sameColumns(a, b []result.Column) bool {
 	})
 }
 
-// enter tells of the rows of a batch as changes. The last of all of them ends the commit, and has
-// the seq up to which the rows were read.
+// appendEntering appends the rows of b as Inserts. It holds back the latest in
+// p.lastEntering, because the snapshot's final row must carry the commit and seq.
 func (p *part) appendEntering(b live.Batch, msgs []live.Message) []live.Message {
 	for _, row := range b.Rows {
 		if p.lastEntering != nil {
@@ -296,12 +297,12 @@ func (p *part) appendEntering(b live.Batch, msgs []live.Message) []live.Message 
 	return msgs
 }
 
-// ownerColumn is the column of a Delete that is about all rows of a group.
+// ownerColumn is the only column of the Delete that removes all rows of a group.
 var ownerColumn = []result.Column{
 	{Name: system.ColOwner, Kind: value.Text, Key: true, NotNull: true},
 }
 
-// left tells that the rows of a group are none of the result any more.
+// appendLeave appends the Delete for all rows of p's group, if any were sent.
 func (q *Query) appendLeave(p *part, msgs []live.Message) []live.Message {
 	if p.lastEntering = nil; !p.hasSentRows {
 		return msgs
@@ -313,7 +314,8 @@ func (q *Query) appendLeave(p *part, msgs []live.Message) []live.Message {
 	return append(msgs, live.Changed{Event: e})
 }
 
-// nextBatch returns the next batch of the snapshot, the last one when all was read and fits.
+// nextBatch returns the next batch of the merged snapshot. read means that all
+// parts are loaded, so the batch that empties the buffer is the last.
 func (q *Query) nextBatch(read bool) live.Batch {
 	n := min(len(q.rows), q.batchSize)
 	b := live.Batch{Rows: q.rows[:n:n], Num: q.batchNum, HasMore: true, Status: live.LoadingBatch}
@@ -321,7 +323,7 @@ func (q *Query) nextBatch(read bool) live.Batch {
 		b.Status = live.Loading
 	}
 	q.batchNum++
-	q.rows, q.size = slices.Clone(q.rows[n:]), 0 // a copy, which does not keep the rows of b
+	q.rows, q.size = slices.Clone(q.rows[n:]), 0 // copied, so that b's rows can be freed
 	q.memory.Set(RowsSize(q.rows))
 	if !read || len(q.rows) > 0 {
 		q.mu.Lock()
@@ -340,7 +342,7 @@ func (q *Query) nextBatch(read bool) live.Batch {
 	return b
 }
 
-// tell returns the cursor behind all that was told, and notes that it is told.
+// updateCursor returns the cursor after all merged messages, and stores it in q.known.
 func (q *Query) updateCursor() string {
 	q.mu.Lock()
 	parts := make([]*part, 0, len(q.parts))
@@ -360,7 +362,7 @@ func (q *Query) updateCursor() string {
 			p.known.Cursor = seq
 			if s := p.source.Shard(); s == layout.Of(p.group.Owner()) {
 				at.add(p.group, p.since, s, seq)
-			} else { // it is on its way to a new shard
+			} else { // the group is moving to a new shard
 				at.addPerGroup(p.group, p.since, seq)
 			}
 		default:
@@ -398,10 +400,7 @@ func (q *Query) NextBatch() {
 }
 
 // Close implements live.Follower.
-func (q *Query) Close(why live.EndReason) { q.release(why) }
-
-// release ends all that is followed.
-func (q *Query) release(why live.EndReason) {
+func (q *Query) Close(why live.EndReason) {
 	q.anchor.Close(why)
 	q.cancel()
 	q.memory.Close()

@@ -51,64 +51,64 @@ type Query struct {
 	env  Env
 	sub  exec.Subscription
 	user ident.UserID
-	// anchor is the subscription that follows no group; see live.Spec.
+	// anchor is the local subscription that matches no rows; see the package comment.
 	anchor *live.Subscription
-	ctx    context.Context // of opening parts
+	ctx    context.Context // for opening parts; ends with Close
 	cancel context.CancelFunc
 
 	mu            sync.Mutex
 	parts         map[ident.GroupID]*part
-	due           []*part         // that may have something to tell, each once
-	lostGroups    []ident.GroupID // that were left while the live query was not open
-	opening       bool            // a goroutine opens parts
-	opened        bool            // those of all groups that there were at first
-	groupsChanged bool            // the list of groups has changed meanwhile
-	failed        error           // of opening them
-	awaitsNext    bool            // for NextBatch
+	due           []*part         // parts that may have messages to poll, each listed once
+	lostGroups    []ident.GroupID // groups that could not be resumed; Poll sends a Leave for each
+	opening       bool            // a goroutine is running openParts
+	opened        bool            // openParts has finished its first pass
+	groupsChanged bool            // the user's groups changed during openParts
+	failed        error           // from openParts; Poll ends the query with it
+	awaitsNext    bool            // a batch was sent, and NextBatch has not been called yet
 
-	loading int // parts of which the snapshot is not taken
+	loading int // number of parts whose snapshot is incomplete
 	known   live.Known
 
-	omitted      int                         // groups of the user that are not followed
-	failedGroups map[ident.GroupID]time.Time // omitted by omitFailed, with the times of joining
+	omitted      int                         // number of the user's groups that are left out
+	failedGroups map[ident.GroupID]time.Time // groups omitted after a failure, with join times
 
-	// Of who polls.
-	preamble   []live.Message // what comes first
-	inSnapshot bool           // is told, until all groups have been read that there were
-	batchSize  int            // most rows of one
-	batchNum   int            // of the next batch
+	// Only the goroutine that polls uses these.
+	preamble   []live.Message // returned by the first Poll: an Ack, Schema or Resync
+	inSnapshot bool           // the last batch of the merged snapshot is still to be sent
+	batchSize  int            // maximum rows per batch
+	batchNum   int            // number of the next batch
 	rows       [][]value.Value
-	size       int     // of rows, in bytes
-	held       []*part // that are due behind the snapshot
-	midCommit  *part   // is in the middle of a commit, which is told first
-	regrouped  bool    // the cursor is to be told, of other groups than before
+	size       int     // bytes added to rows since the last batch
+	held       []*part // parts whose changes must wait for the end of the snapshot
+	midCommit  *part   // the part whose commit is partly sent; the others wait
+	regrouped  bool    // the set of groups has changed since the last cursor
 
 	window *readahead.Window // see withReadAhead
-	memory memory.Account    // of the rows that wait for a later Poll
+	memory memory.Account    // charged for the rows that wait for a later Poll
 
-	reportedOmitted int  // the last value of omitted that the subscriber was sent
+	reportedOmitted int  // the last value of omitted that was sent
 	cursorDue       bool // see needsCursor
 }
 
 var _ live.Follower = (*Query)(nil)
 
-// followed is what is followed in one group.
+// part is the live query of one group, with the state for merging it.
 type part struct {
 	group  ident.GroupID
-	since  time.Time // the user has belonged to it
-	queued bool      // is in due
+	since  time.Time // when the user joined the group
+	queued bool      // the part is in Query.due
 	source *live.Subscription
 
-	untrusted bool // when it was opened; see exec.Subscription
+	untrusted bool // opened with exec.Subscription.Untrusted
 
-	// Of who polls.
-	msgs         []live.Message // polled, and not taken yet
-	known        live.Known     // of what was taken
-	loaded       bool           // all of its snapshot was taken, or it resumed
-	hasSentRows  bool           // the subscriber may have rows of it
-	held         bool           // it is in Query.held
-	lastEntering *live.Event    // of the rows that enter, until it is known whether there are more
-	// entering says that rows of the group enter, of which some may have been told.
+	// Only the goroutine that polls uses these.
+	msgs         []live.Message // polled from source, but not merged yet
+	known        live.Known     // position after the merged messages
+	loaded       bool           // its snapshot is fully merged, or it resumed from a cursor
+	hasSentRows  bool           // the subscriber may have rows of this group
+	held         bool           // the part is in Query.held
+	lastEntering *live.Event    // see appendEntering
+	// entering means that the group's snapshot is being sent as Inserts.
 	entering bool
 }
 
@@ -141,8 +141,8 @@ func Open(ctx context.Context, env Env, sub exec.Subscription, anchor *live.Subs
 	return nil, err
 }
 
-// begin finds out whether the live query goes on behind a cursor, and says what comes first. from
-// is nil where it begins with a snapshot.
+// resumePoint fills q.preamble, and returns the cursor to resume from. It returns
+// nil if the query must start with a snapshot.
 func (q *Query) resumePoint(ctx context.Context, joined map[ident.GroupID]time.Time) (
 	from *mergedCursor, err error,
 ) {
@@ -152,7 +152,7 @@ func (q *Query) resumePoint(ctx context.Context, joined map[ident.GroupID]time.T
 	}
 	var end *live.Ended
 	if q.preamble, end, err = q.pollAnchor(ctx); err != nil || end != nil {
-		return nil, err // the next Poll meets the end again
+		return nil, err // if the anchor has ended, the first Poll reports that
 	}
 	why := live.StateNotKept
 	if changed := len(q.preamble) > 0 && had != 0; changed {
@@ -167,21 +167,22 @@ func (q *Query) resumePoint(ctx context.Context, joined map[ident.GroupID]time.T
 	return nil, nil
 }
 
-// joinTime is how long who is being added to a group is waited for to be a member: the list of
-// the user has the group a moment earlier.
+// joinGrace is how long after joining a "group not found" is retried, because a
+// group enters the user's list just before the user becomes a member.
 const joinGrace = 10 * time.Second
 
 // retryPause is the pause between attempts to open a part.
 const retryPause = 100 * time.Millisecond
 
-// open opens the parts of groups that have none, until the list of groups does not change and is
-// within the limit. from is where the first of them go on, nil for nowhere.
+// openParts opens a part for each chosen group that has none. It selects again and
+// repeats while the groups change, a part can't be opened yet, or the user is over
+// the limit. from is the cursor for the first pass, or nil.
 func (q *Query) openParts(chosen selection, from *mergedCursor) {
 	for {
 		late := false
 		q.closeOmitted(chosen)
 		trusted := q.trustedAmongNew(chosen)
-		unavailable := make(map[ident.ShardID]error) // is waited for once, not for each group
+		unavailable := make(map[ident.ShardID]error) // so that a shard times out only once per pass
 		for id, since := range chosen.joined {
 			shard := q.env.Layout().Of(id.Owner())
 			err := unavailable[shard]
@@ -205,7 +206,7 @@ func (q *Query) openParts(chosen selection, from *mergedCursor) {
 				q.fail(err)
 				return
 			}
-			if from != nil { // the subscriber may have rows of it, which a later part sends again
+			if from != nil { // drop the subscriber's rows; a later part resends them
 				q.mu.Lock()
 				q.lostGroups = append(q.lostGroups, id)
 				q.mu.Unlock()
@@ -230,8 +231,8 @@ func (q *Query) openParts(chosen selection, from *mergedCursor) {
 	}
 }
 
-// reselect selects the groups again, and retries while a shard is unavailable. The open parts go on
-// meanwhile. It returns false if the live query has failed or was closed.
+// reselect selects the groups again, and retries while a shard is unavailable. Open
+// parts keep running. It returns false if the query has failed or was closed.
 func (q *Query) reselect() (selection, bool) {
 	for {
 		chosen, err := q.selectGroups(q.ctx)
@@ -245,7 +246,7 @@ func (q *Query) reselect() (selection, bool) {
 	}
 }
 
-// join opens the part of a group, unless there is one.
+// openPart opens the part of a group, unless it is already open.
 func (q *Query) openPart(
 	id ident.GroupID, since time.Time, from *mergedCursor, trusted bool,
 ) error {
@@ -264,7 +265,7 @@ func (q *Query) openPart(
 		seq, ok := from.seqOf(id, since, from.shardOf(id, q.env.Layout()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
-		} else { // a part of it may have been told
+		} else { // the subscriber may have only some of the group's rows
 			p.msgs = []live.Message{live.Resync{}}
 		}
 		p.hasSentRows = true
@@ -287,7 +288,7 @@ func (q *Query) openPart(
 	return nil
 }
 
-// regroup opens the parts of groups that were joined.
+// openNewParts starts openParts, or makes the running one do another pass.
 func (q *Query) openNewParts() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -315,7 +316,7 @@ func (q *Query) fail(err error) {
 	q.notify()
 }
 
-// wake notes that a part may have something to tell.
+// wake queues p for polling, and notifies the subscriber.
 func (q *Query) wake(p *part) {
 	q.mu.Lock()
 	first := !p.queued && p.source != nil
@@ -328,7 +329,8 @@ func (q *Query) wake(p *part) {
 	}
 }
 
-// next takes the part out of due that is to tell now, nil for none.
+// nextDue removes and returns the next part to poll, or nil. During a commit, only
+// the part that is sending it qualifies.
 func (q *Query) nextDue() *part {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -344,7 +346,7 @@ func (q *Query) nextDue() *part {
 	return p
 }
 
-// more reports whether next would return a part.
+// hasDue reports whether nextDue would return a part.
 func (q *Query) hasDue() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

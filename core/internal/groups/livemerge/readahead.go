@@ -23,7 +23,7 @@ func (q *Query) withReadAhead(ctx context.Context, p *part) context.Context {
 	return readahead.WithWindow(ctx, q.window)
 }
 
-// unloadedOwners returns the next n groups whose snapshots are due.
+// unloadedOwners returns up to n queued groups whose snapshots are still to be read.
 func (q *Query) unloadedOwners(_ ident.UserID, n int) (owners []readahead.Owner) {
 	def, ok := q.env.Inbox.Table(q.anchor.Info().Table)
 	if !ok {
