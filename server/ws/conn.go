@@ -37,21 +37,21 @@ const lingerTime = time.Second
 
 // conn is one connection.
 type conn struct {
-	srv      *Server
-	net      net.Conn
-	in       *bufio.Reader
-	ctx      context.Context // ends with the connection
-	cancel   context.CancelFunc
-	opened   time.Time
-	lastRead atomic.Int64 // unix nanoseconds of the last complete frame
-	blocked  atomic.Int64 // unix nanoseconds when the present write began, 0 for none
-	budget   *live.Budget // of the changes that wait for it
-	slots    *fair.Slots  // limits the statements of a user; nil for no limit
-	peer     string       // the client's address and port
-	called   string       // the request id of the upgrade
-	trace    trace.Context
-	number   int64        // of the connection, since the start
-	requests atomic.Int64 // with statements
+	srv        *Server
+	net        net.Conn
+	in         *bufio.Reader
+	ctx        context.Context // ends with the connection
+	cancel     context.CancelFunc
+	opened     time.Time
+	lastRead   atomic.Int64 // unix nanoseconds of the last complete frame
+	writeBegan atomic.Int64 // unix nanoseconds when the present write began, 0 for none
+	budget     *live.Budget // of the changes that wait for it
+	slots      *fair.Slots  // limits the statements of a user; nil for no limit
+	peer       string       // the client's address and port
+	upgradeID  string       // the request id of the upgrade
+	trace      trace.Context
+	number     int64        // of the connection, since the start
+	requests   atomic.Int64 // with statements
 
 	limited *connlimit.Conn // nil for no limit
 
@@ -69,14 +69,14 @@ type conn struct {
 	mu       sync.Mutex
 	changed  sync.Cond // any of the following; L is mu
 	id       session.Identity
-	known    bool        // id is set
+	loggedIn bool        // id is set
 	revoked  bool        // id is void
 	closeAt  time.Time   // when a revoked connection is closed, even if it has live queries
 	dialect  liveDialect // of the live queries to come, and of errors
 	appends  bool        // the client has announced featureAppend
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
-	asked    time.Time // when it was to give a sign of life; see ask
+	probedAt time.Time // when it was to give a sign of life; see ask
 
 	lastUsed time.Time // of the login, or the end of the last request other than a ping
 	stateful bool      // see holdsState; as of the worker's last message
@@ -93,9 +93,9 @@ type conn struct {
 	subs         map[string]*sub
 	polls        slowPolls
 
-	farewell []byte // the last frame; nothing follows it. nil while open
-	gone     bool   // nothing can be written any more
-	broken   bool   // the socket is closed
+	finalFrame   []byte // the last frame; nothing follows it. nil while open
+	writesEnded  bool   // nothing can be written any more
+	socketClosed bool   // the socket is closed
 }
 
 // received is a message in the inbox.
@@ -158,7 +158,7 @@ func (c *conn) end(err error) {
 // finish waits for worker and writer and releases what the connection holds.
 func (c *conn) finish(err error) {
 	if errors.Is(err, errBroken) {
-		c.cut()
+		c.abort()
 	}
 	c.cancel()
 	c.mu.Lock()
@@ -180,13 +180,13 @@ func (c *conn) finish(err error) {
 	}
 	c.mu.Unlock()
 	// Departing is slow during an outage, and a browser reconnects only once the socket is closed.
-	slow := time.AfterFunc(lingerTime, c.cut)
-	c.depart(c.id) // nobody else is left who uses it
+	slow := time.AfterFunc(lingerTime, c.abort)
+	c.endSession(c.id) // nobody else is left who uses it
 	slow.Stop()
 	if err != nil && !errors.Is(err, errBroken) {
 		c.linger()
 	}
-	c.cut()
+	c.abort()
 }
 
 // dropAllLocked frees the ids of all live queries, and returns those that the caller closes. One
@@ -226,7 +226,7 @@ func (c *conn) linger() {
 func (c *conn) close(err error) {
 	frame := closeFrame(err)
 	c.mu.Lock()
-	open := c.sayFarewellLocked(frame)
+	open := c.beginCloseLocked(frame)
 	c.mu.Unlock()
 	for _, source := range open {
 		source.Close(live.Unsubscribed)
@@ -243,11 +243,11 @@ func closeFrame(err error) []byte {
 
 // sayFarewellLocked has a frame be the last one, unless there is one, and returns the live
 // queries to close.
-func (c *conn) sayFarewellLocked(frame []byte) []*live.Subscription {
-	if c.farewell != nil {
+func (c *conn) beginCloseLocked(frame []byte) []*live.Subscription {
+	if c.finalFrame != nil {
 		return nil
 	}
-	c.farewell = frame
+	c.finalFrame = frame
 	c.dropReadyLocked()
 	c.changed.Broadcast()
 	c.startWriterLocked()
@@ -255,12 +255,12 @@ func (c *conn) sayFarewellLocked(frame []byte) []*live.Subscription {
 }
 
 // cut breaks the connection off.
-func (c *conn) cut() {
+func (c *conn) abort() {
 	c.mu.Lock()
-	first := !c.broken
-	c.gone, c.broken = true, true
-	if c.farewell == nil {
-		c.farewell = []byte{}
+	first := !c.socketClosed
+	c.writesEnded, c.socketClosed = true, true
+	if c.finalFrame == nil {
+		c.finalFrame = []byte{}
 	}
 	c.changed.Broadcast()
 	c.mu.Unlock()
@@ -274,7 +274,7 @@ func (c *conn) cut() {
 }
 
 // openLocked reports whether messages are still to be handled.
-func (c *conn) openLocked() bool { return c.farewell == nil }
+func (c *conn) openLocked() bool { return c.finalFrame == nil }
 
 // receive puts a message into the inbox, waiting while that is full. The message takes over the
 // account in incoming.
@@ -373,7 +373,7 @@ func (c *conn) wakeLocked(s *sub) {
 }
 
 func (c *conn) startWriterLocked() {
-	if !c.writing && !c.gone {
+	if !c.writing && !c.writesEnded {
 		c.writing = true
 		c.goWrite(nil)
 	}
@@ -381,14 +381,14 @@ func (c *conn) startWriterLocked() {
 }
 
 // goWrite starts a writer that begins with the given messages. finish waits for it.
-func (c *conn) goWrite(told []byte) { c.srv.writers.add(func() { c.write(told) }) }
+func (c *conn) goWrite(pending []byte) { c.srv.writers.add(func() { c.write(pending) }) }
 
 // identity returns who the client is; an AUTH_REQUIRED error until it said so.
 func (c *conn) identity() (session.Identity, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case !c.known:
+	case !c.loggedIn:
 		return session.Identity{}, fault.New(fault.AuthRequired,
 			"send an authenticate message first")
 	case c.revoked:
@@ -398,7 +398,7 @@ func (c *conn) identity() (session.Identity, error) {
 }
 
 // speaks returns the dialect of the client.
-func (c *conn) speaks() liveDialect {
+func (c *conn) currentDialect() liveDialect {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.dialect
@@ -409,7 +409,7 @@ var errRevoked = fault.New(fault.InvalidCredentials,
 
 // confirm looks whether the identity that was just set, on a connection that
 // Revoke finds, has become void since it was checked.
-func (c *conn) confirm() {
+func (c *conn) recheckIdentity() {
 	id, err := c.identity()
 	if err != nil {
 		return

@@ -19,47 +19,47 @@ type liveDialect uint8
 
 const (
 	// own is the protocol of our clients, and of those that announce nothing.
-	own liveDialect = iota
+	nativeDialect liveDialect = iota
 	// plain is that of the clients of the public KalamDB: rows are whole and have their
 	// cursor inside, and a client that has to begin again is told so by an error.
-	plain
+	publicDialect
 	// relayed has the rows of plain, for a node of the former release that tells them to a client
 	// of its own, and the messages of own that the node needs to know what was told.
-	relayed
+	relayDialect
 )
 
 // announced returns the dialect that an authenticate message asks for, before if it asks
 // for none.
-func announced(m *credentials, before liveDialect) liveDialect {
+func requestedDialect(m *credentials, before liveDialect) liveDialect {
 	switch {
 	case m.Features != nil:
-		return own
+		return nativeDialect
 	case len(m.Protocol) > 0 && m.Protocol[0] == '{':
-		return plain
+		return publicDialect
 	}
 	return before
 }
 
 // whole reports whether updates are told by the whole row.
-func (d liveDialect) whole() bool { return d != own }
+func (d liveDialect) whole() bool { return d != nativeDialect }
 
 // says returns what is told in place of m, nil for nothing.
-func (d liveDialect) says(m live.Message) live.Message {
-	if d == own {
+func (d liveDialect) translate(m live.Message) live.Message {
+	if d == nativeDialect {
 		return m
 	}
 	switch m := m.(type) {
 	case live.Ended:
-		if why, ok := whyEnded[m.Reason]; ok && m.Err == nil {
+		if why, ok := endErrors[m.Reason]; ok && m.Err == nil {
 			m.Err = why
 		}
 		return m
 	case live.Progress, live.Schema:
-		if d == plain {
+		if d == publicDialect {
 			return nil
 		}
 	case live.Resync:
-		if d == plain {
+		if d == publicDialect {
 			return live.Ended{Reason: live.Failed, Err: errExpired}
 		}
 	}
@@ -71,18 +71,18 @@ func (d liveDialect) says(m live.Message) live.Message {
 func AppendForNode(
 	dst []byte, whole bool, id string, columns []result.Column, m live.Message,
 ) []byte {
-	d := own
+	d := nativeDialect
 	if whole {
-		d = relayed
+		d = relayDialect
 	}
-	return d.appendLive(dst, id, columns, d.says(m))
+	return d.appendLive(dst, id, columns, d.translate(m))
 }
 
 var errExpired = fault.New(fault.CursorExpired,
 	"the changes after the cursor are no longer available; subscribe again without a cursor")
 
 // whyEnded are the errors for live queries that ended without their client's doing.
-var whyEnded = map[live.EndReason]error{
+var endErrors = map[live.EndReason]error{
 	live.Killed:       fault.New(fault.Cancelled, "the live query was ended by KILL LIVE QUERY"),
 	live.TableDropped: fault.New(fault.TableNotFound, "the live query's table was dropped"),
 	live.Revoked: fault.New(fault.PermissionDenied,
@@ -92,7 +92,7 @@ var whyEnded = map[live.EndReason]error{
 // encode returns what writes the part of a change that all who follow the query have.
 // Queries whose updates are whole are followed by no client of own.
 func (d liveDialect) encode() func(*live.Event) []byte {
-	if d == own {
+	if d == nativeDialect {
 		return encodeChange
 	}
 	return encodePlain
@@ -119,7 +119,7 @@ type rowForm struct {
 // resume from: its rows have its number, from 1, a cursor before all others.
 func (d liveDialect) ofBatch(m live.Batch) rowForm {
 	switch {
-	case d == own:
+	case d == nativeDialect:
 		return rowForm{}
 	case m.LastSeq > 0:
 		return rowsAt(int64(m.LastSeq))
@@ -170,7 +170,7 @@ func (f rowForm) append(dst []byte, columns []result.Column, rows [][]value.Valu
 }
 
 func (d liveDialect) appendColumns(dst []byte, columns []result.Column) []byte {
-	if d == own {
+	if d == nativeDialect {
 		return sqljson.AppendSchema(dst, columns)
 	}
 	return sqljson.AppendPublicSchema(dst, columns)
@@ -179,7 +179,7 @@ func (d liveDialect) appendColumns(dst []byte, columns []result.Column) []byte {
 // appendError appends an error message, id is "" for one that is about no subscription.
 func (d liveDialect) appendError(dst []byte, id string, err error, warnings ...string) []byte {
 	dst = append(dst, `{"type":"`+wire.TypeError+`"`...)
-	if id != "" || d != own {
+	if id != "" || d != nativeDialect {
 		dst = append(dst, `,"subscription_id":`...)
 		dst = value.AppendJSONString(dst, id)
 	}
@@ -188,7 +188,7 @@ func (d liveDialect) appendError(dst []byte, id string, err error, warnings ...s
 
 // expiring returns the warning that the credentials end, nil for none.
 func (d liveDialect) expiring(at time.Time) []byte {
-	if d == plain {
+	if d == publicDialect {
 		return nil
 	}
 	return appendExpiring(nil, at)

@@ -31,21 +31,21 @@ const maxIDBytes = 256
 func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.send(c.speaks().appendError(nil, "", c.panicked(p)))
+			c.send(c.currentDialect().appendError(nil, "", c.panicked(p)))
 		}
 	}()
 	c.unknown = nil
 	if id, err := c.handle(msg); err != nil {
 		err = replica.NotForwarded(err)
-		c.logFailure(c.called, err)
-		c.send(c.speaks().appendError(nil, id, err, wire.Warnings(c.unknown)...))
+		c.logFailure(c.upgradeID, err)
+		c.send(c.currentDialect().appendError(nil, id, err, wire.Warnings(c.unknown)...))
 	}
 }
 
 // panicked logs a panic and returns the error for the client.
 func (c *conn) panicked(p any) error {
 	c.srv.opts.Logger.Error("panic in a websocket message",
-		"request_id", c.called, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
+		"request_id", c.upgradeID, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
 	return fault.New(fault.Internal, "internal error; see the server's log for details")
 }
 
@@ -59,7 +59,7 @@ func (c *conn) logFailure(requestID string, err error) {
 
 // read decodes a message of a client that wire.DecodeStrict has read, and notes the
 // members that it does not know: the answer tells of them.
-func (c *conn) read(msg []byte, m any) error {
+func (c *conn) decode(msg []byte, m any) error {
 	defer c.takeTurn(msg)()
 	if err := c.chargeMessage(msg); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (c *conn) handle(msg []byte) (id string, err error) {
 	}
 	switch env.Type {
 	case wire.TypePing:
-		if err := c.read(msg, &wire.Ping{}); err != nil {
+		if err := c.decode(msg, &wire.Ping{}); err != nil {
 			return "", err
 		}
 		return "", c.sendJSON(wire.Pong{
@@ -132,7 +132,7 @@ type credentials struct {
 
 func (c *conn) authenticate(msg []byte) error {
 	var m credentials
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return err
 	}
 	if err := checkOnDisconnect(m.OnDisconnect); err != nil {
@@ -140,35 +140,35 @@ func (c *conn) authenticate(msg []byte) error {
 	}
 	id, err := c.verify(&m)
 	if err != nil && len(c.unknown) > 0 {
-		err = c.lacking(&m, err)
+		err = c.explainMissing(&m, err)
 	}
 	if err == nil && len(m.OnDisconnect) > 0 {
 		err = id.CheckWrite("on_disconnect")
 	}
-	before, unknown := c.identity()
-	if err == nil && unknown == nil && before.Caller == id.Caller && before.As != "" {
+	before, idErr := c.identity()
+	if err == nil && idErr == nil && before.Caller == id.Caller && before.As != "" {
 		// A newer token of the same caller goes on acting for whom the upgrade has named.
 		id, err = c.srv.opts.Callers.Auth.ActAs(c.ctx, id, string(before.As))
 	}
 	if err == nil {
-		if unknown == nil && (before.Caller != id.Caller || before.As != id.As) {
-			c.depart(before)
+		if idErr == nil && (before.Caller != id.Caller || before.As != id.As) {
+			c.endSession(before)
 		}
 		if m.OnDisconnect != nil {
 			err = c.setOnDisconnect(id, m.OnDisconnect)
 		}
 		c.mu.Lock()
-		c.dialect = announced(&m, c.dialect)
+		c.dialect = requestedDialect(&m, c.dialect)
 		c.appends = c.appends || slices.Contains(m.Features, featureAppend)
 		c.mu.Unlock()
 	}
-	c.welcome(id, err)
-	c.confirm()
+	c.finishLogin(id, err)
+	c.recheckIdentity()
 	return nil
 }
 
 // lacking returns err, or what is missing in m when that may be why.
-func (c *conn) lacking(m *credentials, err error) error {
+func (c *conn) explainMissing(m *credentials, err error) error {
 	code := fault.CodeOf(err)
 	switch {
 	case m.Method == "":
@@ -202,7 +202,7 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 // welcome takes the outcome of a login. The same user goes on with the new
 // credentials; another one's subscriptions end before anything else is told. A
 // failure closes the connection.
-func (c *conn) welcome(id session.Identity, err error) {
+func (c *conn) finishLogin(id session.Identity, err error) {
 	if err = replica.NotForwarded(err); err != nil {
 		c.send(appendAuthError(nil, err))
 		c.close(err)
@@ -214,13 +214,13 @@ func (c *conn) welcome(id session.Identity, err error) {
 	}
 	c.mu.Lock()
 	var ended []*live.Subscription
-	if c.known && (c.id.Caller != id.Caller || c.id.As != id.As) {
+	if c.loggedIn && (c.id.Caller != id.Caller || c.id.As != id.As) {
 		ended = c.dropAllLocked()
 	}
-	if !c.known {
+	if !c.loggedIn {
 		c.lastUsed = time.Now()
 	}
-	c.id, c.known, c.revoked = id, true, false
+	c.id, c.loggedIn, c.revoked = id, true, false
 	c.warnAt = time.Time{}
 	if left := time.Until(id.ExpiresAt); !id.ExpiresAt.IsZero() {
 		c.warnAt = id.ExpiresAt.Add(-min(warnBefore, left/2))
@@ -244,7 +244,7 @@ func (c *conn) welcome(id session.Identity, err error) {
 
 func (c *conn) nextBatch(msg []byte) (string, error) {
 	var m wire.NextBatch
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	_, source, err := c.find(m.SubscriptionID)
@@ -256,7 +256,7 @@ func (c *conn) nextBatch(msg []byte) (string, error) {
 
 func (c *conn) loadOlder(msg []byte) (string, error) {
 	var m wire.LoadOlder
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	_, source, err := c.find(m.SubscriptionID)
@@ -270,12 +270,12 @@ func (c *conn) loadOlder(msg []byte) (string, error) {
 // follows.
 func (c *conn) unsubscribe(msg []byte) (string, error) {
 	var m wire.Unsubscribe
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	s, source, err := c.find(m.SubscriptionID)
 	if err == nil {
-		c.forget(s)
+		c.freeID(s)
 		source.Close(live.Unsubscribed)
 	}
 	return m.SubscriptionID, err
@@ -299,7 +299,7 @@ func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 func (c *conn) query(who session.Identity, msg []byte) error {
 	start := time.Now()
 	var m wire.Query
-	err := c.read(msg, &m)
+	err := c.decode(msg, &m)
 	if fault.Is(err, fault.RateLimitExceeded) { // the client waits for a result with the query's id
 		m.ID, _ = idsOf(msg)
 	} else if err != nil {
@@ -313,14 +313,14 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	prefix = append(appendTexts(prefix, "warnings", wire.Warnings(c.unknown)), ',')
 	enc := sqljson.NewEncoder(string(prefix), c.srv.opts.MaxResultBytes)
 	defer enc.Release()
-	if c.speaks() != own {
+	if c.currentDialect() != nativeDialect {
 		enc.ForPublic()
 	}
 	enc.Charge(c.srv.opts.Memory, payerOf(who))
 	if err == nil {
 		err = replica.NotForwarded(c.execute(c.ctx, who, &m, enc))
 	}
-	c.logFailure(cmp.Or(m.RequestID, c.called), err)
+	c.logFailure(cmp.Or(m.RequestID, c.upgradeID), err)
 	outcome := sqljson.Outcome{Err: err, Took: sqljson.NoTook, RequestID: m.RequestID}
 	if c.srv.opts.IncludeTook {
 		outcome.Took = time.Since(start)
@@ -365,7 +365,7 @@ func (c *conn) execute(
 		SQL: m.SQL, Params: params, JSONParams: true, RequestID: m.RequestID,
 		Namespace: c.namespaceOf(m.NamespaceID),
 		Session:   c.session, Bind: m.Bind, Remote: caller.Address(c.peer),
-		Trace: c.trace.Next(), Called: cmp.Or(m.RequestID, c.called),
+		Trace: c.trace.Next(), Called: cmp.Or(m.RequestID, c.upgradeID),
 		Label: m.Label, DryRun: m.DryRun,
 	}
 	return c.srv.opts.Engine.Execute(ctx, who, req, func(res *engine.Result) error {

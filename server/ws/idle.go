@@ -22,7 +22,7 @@ func (c *conn) markUsed() {
 }
 
 func (c *conn) idleLocked() bool {
-	return c.known && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
+	return c.loggedIn && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
 }
 
 // IdleSince implements connlimit.Socket.
@@ -40,6 +40,6 @@ func (c *conn) CloseIfIdle(reason error) bool {
 	if !c.idleLocked() {
 		return false
 	}
-	c.sayFarewellLocked(frame) // there are no live queries to close
+	c.beginCloseLocked(frame) // there are no live queries to close
 	return true
 }

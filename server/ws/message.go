@@ -15,7 +15,7 @@ import (
 
 // answers reports whether a message of a live query answers one of its client, and so
 // has warnings about that.
-func answers(m live.Message) bool {
+func isReply(m live.Message) bool {
 	switch m.(type) {
 	case live.Ack, live.Batch, live.Ended:
 		return true

@@ -16,7 +16,7 @@ import (
 
 // maxStrangerBytes is the largest message of a client that has not said who it
 // is.
-const maxStrangerBytes = 64 << 10
+const maxAnonymousBytes = 64 << 10
 
 // readStep is what a payload's buffer grows by at first, so that a header that
 // promises much costs nothing until it comes.
@@ -113,8 +113,8 @@ func headerError(err error) error {
 // readPayload appends a frame's payload to msg.
 func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
 	limit, name := int64(c.srv.opts.MaxMessageBytes), "limits.frame_size"
-	if _, err := c.identity(); err != nil && limit > maxStrangerBytes {
-		limit, name = maxStrangerBytes, "the limit before authentication"
+	if _, err := c.identity(); err != nil && limit > maxAnonymousBytes {
+		limit, name = maxAnonymousBytes, "the limit before authentication"
 	}
 	if int64(len(msg))+h.Length > limit {
 		return nil, protocolFault(ws.StatusMessageTooBig, fault.PayloadTooLarge,

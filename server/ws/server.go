@@ -118,7 +118,7 @@ func New(ctx context.Context, opts Options) *Server {
 	s := &Server{opts: opts.withDefaults(), conns: make(map[*conn]struct{})}
 	s.stopped = make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	s.wg.Go(s.keep)
+	s.wg.Go(s.monitor)
 	return s
 }
 
@@ -126,7 +126,7 @@ func New(ctx context.Context, opts Options) *Server {
 // connections have ended. When ctx ends first, those that are left are cut,
 // and their number is returned.
 func (s *Server) Close(ctx context.Context) (cut int) {
-	for _, c := range s.shut() {
+	for _, c := range s.stopAccepting() {
 		c.close(fault.New(fault.ShuttingDown, "the server is shutting down; reconnect"))
 	}
 	drained := make(chan struct{})
@@ -138,7 +138,7 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	select {
 	case <-drained:
 	case <-ctx.Done():
-		cut = s.cutAll()
+		cut = s.abortAll()
 		<-drained
 	}
 	s.cancel()
@@ -146,7 +146,7 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 }
 
 // shut refuses further connections and stops the keeper.
-func (s *Server) shut() []*conn {
+func (s *Server) stopAccepting() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
@@ -156,12 +156,12 @@ func (s *Server) shut() []*conn {
 	return s.listLocked()
 }
 
-func (s *Server) cutAll() int {
+func (s *Server) abortAll() int {
 	s.cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		c.cut()
+		c.abort()
 	}
 	return len(s.conns)
 }
@@ -210,7 +210,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
 	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
-	c.called = w.Header().Get(wire.HeaderRequestID)
+	c.upgradeID = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {
 		c.trace = given
 	} else {
@@ -222,10 +222,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		id, err = s.opts.Callers.Auth.Verify(r.Context(), token)
 	}
 	if login && s.opts.PublicClients {
-		c.dialect = plain
+		c.dialect = publicDialect
 	}
 	if login {
-		c.welcome(id, err)
+		c.finishLogin(id, err)
 	}
 	s.start(c)
 }
@@ -325,7 +325,7 @@ func (s *Server) start(c *conn) {
 	s.conns[c] = struct{}{}
 	s.wg.Go(c.serve)
 	s.mu.Unlock()
-	c.confirm()
+	c.recheckIdentity()
 }
 
 // forget takes a connection that has ended out of the list.

@@ -15,7 +15,7 @@ func (s *Server) Sessions() (all []activity.Session) {
 	s.mu.Unlock()
 	for _, c := range conns {
 		c.mu.Lock()
-		id, known := c.id, c.known && !c.revoked && !c.broken
+		id, known := c.id, c.loggedIn && !c.revoked && !c.socketClosed
 		c.mu.Unlock()
 		if !known {
 			continue

@@ -19,7 +19,7 @@ const pollPatience = 10 * time.Millisecond
 // slowPolls is the state for that. conn.mu guards it.
 type slowPolls struct {
 	current  *sub        // that the writer is polling, or nil
-	told     []byte      // the writer's unwritten messages
+	pending  []byte      // the writer's unwritten messages
 	number   uint64      // of the last poll
 	timer    *time.Timer // set while checkPoll is still to be called
 	detached int         // polls whose writers were replaced
@@ -32,7 +32,7 @@ var errDetached = errors.New("ws: another writer has taken over")
 
 // pollOrDetach returns the next messages of a subscription, or errDetached. There are none if the
 // connection has ended.
-func (c *conn) pollOrDetach(told []byte, s *sub, source *live.Subscription) (
+func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	msgs []live.Message, more bool, err error,
 ) {
 	c.mu.Lock()
@@ -41,19 +41,19 @@ func (c *conn) pollOrDetach(told []byte, s *sub, source *live.Subscription) (
 		msgs = c.takePolledLocked(s)
 		return msgs, len(msgs) > 0, nil
 	}
-	c.polls.current, c.polls.told = s, told
+	c.polls.current, c.polls.pending = s, pending
 	c.polls.number++
 	c.watchPollLocked()
 	c.mu.Unlock()
 
-	if msgs, more, err = source.Poll(c.ctx, pollMost); err != nil {
+	if msgs, more, err = source.Poll(c.ctx, maxPollMessages); err != nil {
 		msgs, more = nil, false // the reader takes the connection down
 	}
 
 	c.mu.Lock()
 	if !s.detached {
 		defer c.mu.Unlock()
-		c.polls.current, c.polls.told = nil, nil
+		c.polls.current, c.polls.pending = nil, nil
 		return msgs, more, nil
 	}
 	c.mu.Unlock()
@@ -96,7 +96,7 @@ func (c *conn) takePolledLocked(s *sub) []live.Message {
 func (c *conn) watchPollLocked() {
 	p := &c.polls
 	if p.current == nil || p.timer != nil ||
-		len(p.told)+len(c.ready)+len(c.outbox) == 0 && c.farewell == nil {
+		len(p.pending)+len(c.ready)+len(c.outbox) == 0 && c.finalFrame == nil {
 		return
 	}
 	number := p.number
@@ -121,6 +121,6 @@ func (c *conn) checkPoll(number uint64) {
 	}
 	p.current.detached = true
 	p.detached++
-	c.goWrite(p.told)
-	p.current, p.told = nil, nil
+	c.goWrite(p.pending)
+	p.current, p.pending = nil, nil
 }

@@ -18,7 +18,7 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return "", nil
 	}
 	var m wire.Subscribe
-	if err := c.read(msg, &m); fault.Is(err, fault.RateLimitExceeded) {
+	if err := c.decode(msg, &m); fault.Is(err, fault.RateLimitExceeded) {
 		_, id := idsOf(msg)
 		return id, err
 	} else if err != nil {
@@ -40,15 +40,15 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return asked.ID, err
 	}
 	who.Group = group
-	d := c.speaks()
+	d := c.currentDialect()
 	s := &sub{id: asked.ID, dialect: d, warnings: wire.Warnings(c.unknown)}
-	if n, err := consumes(asked.SQL, params); n != nil || err != nil {
+	if n, err := parseConsume(asked.SQL, params); n != nil || err != nil {
 		if err == nil {
 			err = c.consume(who, s, n)
 		}
 		return asked.ID, err
 	}
-	return asked.ID, c.follow(who, s, params, engine.Subscription{
+	return asked.ID, c.openLive(who, s, params, engine.Subscription{
 		SQL: actingFor(asked.As, asked.SQL), Options: options(asked.Options),
 		Namespace: c.namespaceOf(asked.Namespace), Whole: d.whole(),
 	})
@@ -64,7 +64,7 @@ func actingFor(user *string, sql string) string {
 }
 
 // follow opens a live query, which goes on by itself until it is closed or can't.
-func (c *conn) follow(
+func (c *conn) openLive(
 	who session.Identity, s *sub, params []any, spec engine.Subscription,
 ) (err error) {
 	if spec.Params, err = sqljson.Params(params); err != nil {
@@ -79,7 +79,7 @@ func (c *conn) follow(
 		return err
 	}
 	spec.JSONParams, spec.GoesOn = true, true
-	spec.Notify, spec.Ask = func() { c.wake(s) }, c.ask
+	spec.Notify, spec.Ask = func() { c.wake(s) }, c.probe
 	spec.Who = func() (session.Identity, error) {
 		now, err := c.identity()
 		now.Group = who.Group
@@ -88,15 +88,15 @@ func (c *conn) follow(
 	spec.Budget, spec.Peer, spec.Remote = c.budget, c.peer, caller.Address(c.peer)
 	source, err := c.srv.opts.Engine.Subscribe(c.ctx, who, spec)
 	if err != nil {
-		c.forget(s)
+		c.freeID(s)
 		return err
 	}
-	c.adopt(s, source)
+	c.activate(s, source)
 	return nil
 }
 
 // adopt has the client be told of a live query that was opened. What nobody wants any more ends.
-func (c *conn) adopt(s *sub, source *live.Subscription) {
+func (c *conn) activate(s *sub, source *live.Subscription) {
 	c.mu.Lock()
 	wanted, revoked := c.subs[s.id] == s && c.openLocked(), c.revoked
 	if wanted {
@@ -134,7 +134,7 @@ func (c *conn) reserve(s *sub) error {
 	if c.subs == nil {
 		c.subs = make(map[string]*sub)
 	}
-	s.appends.enabled = c.appends && s.dialect == own
+	s.appends.enabled = c.appends && s.dialect == nativeDialect
 	c.subs[s.id] = s
 	return nil
 }

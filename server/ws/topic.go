@@ -32,26 +32,26 @@ import (
 //
 // It has a goroutine for each partition, which Close waits for.
 type consumer struct {
-	of     topics.Topics
-	may    func() error // refuses a client that may no longer consume
-	notify func()       // that there is something to tell
-	logger *slog.Logger
-	cancel context.CancelFunc
-	begun  clock.Seq // of the snapshot
-	wg     sync.WaitGroup
+	source      topics.Topics
+	checkAccess func() error // refuses a client that may no longer consume
+	notify      func()       // that there is something to tell
+	logger      *slog.Logger
+	cancel      context.CancelFunc
+	snapshotSeq clock.Seq // of the snapshot
+	wg          sync.WaitGroup
 
-	mu    sync.Mutex
-	told  bool           // the snapshot, which is empty
-	ended bool           // news has had its last message
-	news  []live.Message // one answer of each partition at most
-	room  chan struct{}  // closed when news are taken
-	last  clock.Seq      // each row gets a later one, since clients pass over what is not
+	mu           sync.Mutex
+	snapshotSent bool           // the snapshot, which is empty
+	ended        bool           // news has had its last message
+	queue        []live.Message // one answer of each partition at most
+	drained      chan struct{}  // closed when news are taken
+	lastSeq      clock.Seq      // each row gets a later one, since clients pass over what is not
 }
 
 var _ live.Follower = (*consumer)(nil)
 
 // consumes returns the statement when a subscription is to a topic, nil for a live query.
-func consumes(sql string, params []any) (*ast.Consume, error) {
+func parseConsume(sql string, params []any) (*ast.Consume, error) {
 	first := strings.TrimSpace(sql)
 	if end := strings.IndexFunc(first, unicode.IsSpace); end >= 0 {
 		first = first[:end]
@@ -100,16 +100,16 @@ func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 	if err := c.reserve(s); err != nil {
 		return err
 	}
-	parts, err := beginTopic(c.ctx, all, n, count)
+	parts, err := startPartitions(c.ctx, all, n, count)
 	if err != nil {
-		c.forget(s)
+		c.freeID(s)
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
-	f := &consumer{of: all, notify: func() { c.wake(s) }, logger: c.srv.opts.Logger, cancel: cancel,
-		room: make(chan struct{}), begun: clock.SeqAt(time.Now())}
-	f.last = f.begun
-	f.may = func() error {
+	f := &consumer{source: all, notify: func() { c.wake(s) }, logger: c.srv.opts.Logger,
+		cancel: cancel, drained: make(chan struct{}), snapshotSeq: clock.SeqAt(time.Now())}
+	f.lastSeq = f.snapshotSeq
+	f.checkAccess = func() error {
 		now, err := c.identity()
 		if err != nil {
 			return err
@@ -117,9 +117,9 @@ func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 		return mayConsume(now)
 	}
 	for _, p := range parts {
-		f.wg.Go(func() { f.follow(ctx, p) })
+		f.wg.Go(func() { f.readPartition(ctx, p) })
 	}
-	c.adopt(s, live.Via(f))
+	c.activate(s, live.Via(f))
 	return nil
 }
 
@@ -131,7 +131,7 @@ type topicPart struct {
 
 // beginTopic returns the partitions of a subscription. It fixes what LATEST stands for before the
 // client is told that it is subscribed, so that nothing written after that is missed.
-func beginTopic(ctx context.Context, of topics.Topics, n *ast.Consume, count int) (
+func startPartitions(ctx context.Context, source topics.Topics, n *ast.Consume, count int) (
 	[]topicPart, error,
 ) {
 	var parts []topicPart
@@ -142,7 +142,7 @@ func beginTopic(ctx context.Context, of topics.Topics, n *ast.Consume, count int
 		p := topicPart{Consume: *n}
 		p.Partition, p.Alone, p.Wait = i, n.Group != "", 0
 		if n.From == ast.TopicLatest {
-			b, err := of.Consume(ctx, &p.Consume)
+			b, err := source.Consume(ctx, &p.Consume)
 			if err != nil {
 				return nil, err
 			}
@@ -159,16 +159,16 @@ const (
 )
 
 // follow takes the messages of a partition.
-func (f *consumer) follow(ctx context.Context, p topicPart) {
-	f.tell(ctx, p.first)
+func (f *consumer) readPartition(ctx context.Context, p topicPart) {
+	f.enqueue(ctx, p.first)
 	p.first, p.Wait = nil, pushWait
 	for failing := false; ctx.Err() == nil; {
-		b, err := f.of.Consume(ctx, &p.Consume)
+		b, err := f.source.Consume(ctx, &p.Consume)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
 			p.From, failing = b.Next, false
-			f.tell(ctx, b.Messages)
+			f.enqueue(ctx, b.Messages)
 		case fault.CodeOf(err).Info().Retryable:
 			if !failing {
 				f.logger.Warn("failed to read a topic for a subscription; retrying",
@@ -184,28 +184,28 @@ func (f *consumer) follow(ctx context.Context, p topicPart) {
 }
 
 // tell hands messages to Poll as changes of a live query, and waits until they are taken.
-func (f *consumer) tell(ctx context.Context, list []topics.Message) {
+func (f *consumer) enqueue(ctx context.Context, list []topics.Message) {
 	if len(list) == 0 {
 		return
 	}
-	if f.may() != nil {
+	if f.checkAccess() != nil {
 		f.end(live.Ended{Reason: live.Revoked})
 		return
 	}
 	f.mu.Lock()
 	// They get their seqs and their places in one step, or two partitions could mix them up.
 	for i := 0; i < len(list) && !f.ended; i++ {
-		f.last = max(f.last+1, clock.SeqAt(time.Now()))
-		f.news = append(f.news, live.Changed{Event: &live.Event{
+		f.lastSeq = max(f.lastSeq+1, clock.SeqAt(time.Now()))
+		f.queue = append(f.queue, live.Changed{Event: &live.Event{
 			Type: live.Insert, Columns: topics.Columns(), Rows: [][]value.Value{list[i].Row()},
-			Seq: f.last, Commit: true,
+			Seq: f.lastSeq, Commit: true,
 		}})
 	}
-	room := f.room
+	drained := f.drained
 	f.mu.Unlock()
 	f.notify()
 	select {
-	case <-room:
+	case <-drained:
 	case <-ctx.Done():
 	}
 }
@@ -218,9 +218,9 @@ func (f *consumer) end(last live.Ended) {
 	first := !f.ended
 	if first {
 		if last.Reason != live.Failed {
-			f.news = nil
+			f.queue = nil
 		}
-		f.ended, f.news = true, append(f.news, last)
+		f.ended, f.queue = true, append(f.queue, last)
 	}
 	f.mu.Unlock()
 	if first {
@@ -235,20 +235,20 @@ func (f *consumer) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.told {
-		f.told = true
+	if !f.snapshotSent {
+		f.snapshotSent = true
 		key := []string{"partition_id", "offset"}
 		return []live.Message{live.Ack{Columns: topics.Columns(), Key: key},
-			live.Batch{Status: live.Ready, LastSeq: f.begun}}, true, nil
+			live.Batch{Status: live.Ready, LastSeq: f.snapshotSeq}}, true, nil
 	}
-	n := min(most, len(f.news))
-	msgs, f.news = f.news[:n:n], f.news[n:]
-	if len(f.news) == 0 {
-		f.news = nil
-		close(f.room)
-		f.room = make(chan struct{})
+	n := min(most, len(f.queue))
+	msgs, f.queue = f.queue[:n:n], f.queue[n:]
+	if len(f.queue) == 0 {
+		f.queue = nil
+		close(f.drained)
+		f.drained = make(chan struct{})
 	}
-	return msgs, len(f.news) > 0, nil
+	return msgs, len(f.queue) > 0, nil
 }
 
 // Close implements live.Follower.

@@ -17,12 +17,12 @@ import (
 // Sizes of writing, in bytes and messages, and how long one subscription's news
 // may wait for those of another.
 const (
-	writePiece = 64 << 10 // that must be taken within the write timeout
-	maxPooled  = 16 << 10 // of a buffer that is kept
-	pollMost   = 32       // messages of one subscription before the next one's turn
-	tellPiece  = 8 << 10  // of what subscriptions tell that is written together
-	tellTime   = time.Millisecond
-	sharedBody = tellPiece // of a change that is written from where all have it
+	writePiece      = 64 << 10 // that must be taken within the write timeout
+	maxPooled       = 16 << 10 // of a buffer that is kept
+	maxPollMessages = 32       // messages of one subscription before the next one's turn
+	coalesceBytes   = 8 << 10  // of what subscriptions tell that is written together
+	coalesceTime    = time.Millisecond
+	sharedBody      = coalesceBytes // of a change that is written from where all have it
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -77,12 +77,12 @@ type job struct {
 	memory   []*memory.Account // of frames
 	poll     *sub
 	source   *live.Subscription // poll's
-	progress []followed
+	progress []openSub
 	last     bool // frames are the farewell
 }
 
 // followed is a subscription as it is open when a job is made.
-type followed struct {
+type openSub struct {
 	id      string
 	dialect liveDialect
 	source  *live.Subscription
@@ -92,29 +92,30 @@ type followed struct {
 // other has to tell is written together: a socket with many of them, and a
 // client that opens many, would else cost a system call for each.
 // told is what they have told and an earlier writer has not written.
-func (c *conn) write(told []byte) {
+func (c *conn) write(pending []byte) {
 	var began time.Time
 	for {
-		j, ok := c.nextJob(len(told) == 0)
-		if !ok && len(told) == 0 {
-			putBuffer(told)
+		j, ok := c.nextJob(len(pending) == 0)
+		if !ok && len(pending) == 0 {
+			putBuffer(pending)
 			return
 		}
-		if len(told) > 0 && j.frames != nil && !j.last && len(j.frames) < tellPiece {
-			told = append(told, j.frames...)
+		if len(pending) > 0 && j.frames != nil && !j.last && len(j.frames) < coalesceBytes {
+			pending = append(pending, j.frames...)
 			c.releaseOutbox(j)
 			putBuffer(j.frames)
 			ok = false // writing told completes the job
 		}
 		var err error
-		if j.poll == nil || len(told) >= tellPiece || len(told) > 0 && time.Since(began) > tellTime {
-			told, err = c.writeTold(told)
+		if j.poll == nil || len(pending) >= coalesceBytes ||
+			len(pending) > 0 && time.Since(began) > coalesceTime {
+			pending, err = c.writePending(pending)
 		}
-		if len(told) == 0 {
+		if len(pending) == 0 {
 			began = time.Now()
 		}
 		if ok {
-			told, err = c.do(told, j, err)
+			pending, err = c.runJob(pending, j, err)
 		}
 		if errors.Is(err, errDetached) {
 			return
@@ -127,13 +128,13 @@ func (c *conn) write(told []byte) {
 }
 
 // writeTold writes what subscriptions told, and returns what is left of it.
-func (c *conn) writeTold(told []byte) ([]byte, error) {
-	if len(told) == 0 {
-		return told, nil
+func (c *conn) writePending(pending []byte) ([]byte, error) {
+	if len(pending) == 0 {
+		return pending, nil
 	}
-	err := c.writeCounted(told)
+	err := c.writeCounted(pending)
 	if err == nil { // else it is still needed
-		putBuffer(told)
+		putBuffer(pending)
 	}
 	return nil, err
 }
@@ -144,14 +145,14 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.gone:
+	case c.writesEnded:
 	case len(c.outbox) > 0:
 		j := job{frames: c.outbox, memory: c.outboxMemory}
 		c.outbox, c.outboxMemory = nil, nil
 		c.changed.Broadcast()
 		return j, true
-	case c.farewell != nil:
-		return job{frames: c.farewell, last: true}, true
+	case c.finalFrame != nil:
+		return job{frames: c.finalFrame, last: true}, true
 	case len(c.ready) > 0:
 		s := c.ready[0]
 		c.ready[0] = nil
@@ -168,7 +169,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 		j := job{}
 		for _, s := range c.subs {
 			if s.live != nil && !s.detached && s.polled == nil {
-				j.progress = append(j.progress, followed{s.id, s.dialect, s.live})
+				j.progress = append(j.progress, openSub{s.id, s.dialect, s.live})
 			}
 		}
 		return j, true
@@ -183,7 +184,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 
 // do does a job, unless writing has failed already. What a subscription tells is
 // appended to told.
-func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
+func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.releaseOutbox(j)
 	}
@@ -199,9 +200,9 @@ func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
 		}
 		return nil, err
 	case j.poll != nil:
-		return c.poll(told, j.poll, j.source)
+		return c.poll(pending, j.poll, j.source)
 	}
-	return nil, c.tellProgress(j.progress)
+	return nil, c.writeProgress(j.progress)
 }
 
 // releaseOutbox stops counting the memory of a job's frames, which came from the outbox.
@@ -217,16 +218,16 @@ func (c *conn) endWriting(err error) {
 	switch {
 	case err == nil:
 		if err := c.net.SetReadDeadline(time.Now().Add(lingerTime)); err != nil {
-			c.cut()
+			c.abort()
 		}
 	case errors.As(err, &slow):
-		c.dismiss(slow.rest)
+		c.closeSlowClient(slow.rest)
 	default:
-		c.cut()
+		c.abort()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writing, c.gone = false, true
+	c.writing, c.writesEnded = false, true
 	c.changed.Broadcast()
 }
 
@@ -283,9 +284,9 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 		if err := c.limitWrite(); err != nil {
 			return at, err
 		}
-		c.blocked.Store(time.Now().UnixNano())
+		c.writeBegan.Store(time.Now().UnixNano())
 		n, err := c.net.Write(frames[at:end])
-		c.blocked.Store(0)
+		c.writeBegan.Store(0)
 		at += n
 		late = errors.Is(err, os.ErrDeadlineExceeded)
 		switch {
@@ -301,30 +302,30 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 
 // goodbyeTime bounds how long a client that did not read may take to do so
 // after all.
-const goodbyeTime = 10 * time.Second
+const slowCloseTimeout = 10 * time.Second
 
 // dismiss gives a client that did not read a last while to take the rest of its
 // frame and to learn why it is cut off.
-func (c *conn) dismiss(rest []byte) {
+func (c *conn) closeSlowClient(rest []byte) {
 	err := fault.New(fault.SlowConsumer, "the client is reading too slowly; resume from the cursor")
 	c.srv.opts.Logger.Info("closed a websocket whose client was reading too slowly",
 		"peer", c.net.RemoteAddr())
-	goodbye := append([]byte(nil), rest...)
-	goodbye = appendFrame(goodbye, ws.OpText, c.speaks().appendError(nil, "", err))
+	tail := append([]byte(nil), rest...)
+	tail = appendFrame(tail, ws.OpText, c.currentDialect().appendError(nil, "", err))
 	c.close(err)
 	c.mu.Lock()
-	goodbye = append(goodbye, c.farewell...)
+	tail = append(tail, c.finalFrame...)
 	c.mu.Unlock()
-	patience := min(c.srv.opts.WriteTimeout, goodbyeTime)
+	patience := min(c.srv.opts.WriteTimeout, slowCloseTimeout)
 	if err := c.net.SetWriteDeadline(time.Now().Add(patience)); err == nil {
-		if _, err = c.net.Write(goodbye); err == nil {
+		if _, err = c.net.Write(tail); err == nil {
 			err = c.net.SetReadDeadline(time.Now().Add(lingerTime))
 		}
 		if err == nil {
 			return
 		}
 	}
-	c.cut()
+	c.abort()
 }
 
 // poll appends what a subscription has to tell to buf, up to pollMost messages.
@@ -343,16 +344,16 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 		}
 		if e, ok := m.(live.Ended); ok {
 			more = false
-			c.forget(s)
+			c.freeID(s)
 			if e.Err != nil {
 				c.srv.opts.Logger.Debug("live query ended", "error", e.Err)
 			}
 		}
-		if m = s.dialect.says(m); m == nil {
+		if m = s.dialect.translate(m); m == nil {
 			account.Close()
 			continue
 		}
-		buf, err = c.tell(buf, s, source, m)
+		buf, err = c.appendMessage(buf, s, source, m)
 		account.Close()
 		if err != nil {
 			return buf, err
@@ -370,7 +371,7 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 
 // tell appends a message to buf, and writes buf when it is long or what all
 // have of a change is.
-func (c *conn) tell(
+func (c *conn) appendMessage(
 	buf []byte, s *sub, source *live.Subscription, m live.Message,
 ) ([]byte, error) {
 	if buf, ok := s.appends.shorten(buf, s.id, m); ok {
@@ -383,7 +384,7 @@ func (c *conn) tell(
 		}
 	}
 	var warnings []string
-	if answers(m) {
+	if isReply(m) {
 		c.mu.Lock()
 		warnings, s.warnings = s.warnings, nil
 		c.mu.Unlock()
@@ -404,12 +405,12 @@ func (c *conn) writeCounted(frames []byte) error {
 }
 
 // tellProgress moves the cursors of subscriptions that have nothing to tell.
-func (c *conn) tellProgress(subs []followed) error {
+func (c *conn) writeProgress(subs []openSub) error {
 	buf := getBuffer()
 	defer func() { putBuffer(buf) }()
 	for _, s := range subs {
 		if p, ok := s.source.Progress(); ok {
-			if m := s.dialect.says(p); m != nil {
+			if m := s.dialect.translate(p); m != nil {
 				buf = s.dialect.appendLive(buf, s.id, nil, m)
 			}
 		}
@@ -419,7 +420,7 @@ func (c *conn) tellProgress(subs []followed) error {
 
 // abandon ends a subscription whose client was told that it has ended.
 func (c *conn) abandon(s *sub, source *live.Subscription) {
-	c.forget(s)
+	c.freeID(s)
 	c.mu.Lock()
 	if s.live == source {
 		s.live = nil
@@ -429,7 +430,7 @@ func (c *conn) abandon(s *sub, source *live.Subscription) {
 }
 
 // forget frees the id of a subscription that has ended.
-func (c *conn) forget(s *sub) {
+func (c *conn) freeID(s *sub) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.subs[s.id] == s {

@@ -47,7 +47,7 @@ func TestConn_WritesChangesAndAnswersTogether(t *testing.T) {
 		server, client := net.Pipe() // a read returns at most one write
 		total := live.NewBudget(1 << 20)
 		c := newConn(&Server{ctx: t.Context(), opts: Options{Total: total}.withDefaults()}, server, nil)
-		defer c.cut()
+		defer c.abort()
 		change := appendFrame(nil, ws.OpText, []byte("change"))
 		want := appendFrame(bytes.Clone(change), ws.OpText, []byte("answer"))
 		c.writing = true

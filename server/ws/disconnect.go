@@ -75,7 +75,7 @@ func totalLength(statements []string) (n int) {
 
 // depart does what a client asked for, by the rights that it has now, and lets
 // go of its transaction and its bound rows. Nothing else runs on the connection.
-func (c *conn) depart(who session.Identity) {
+func (c *conn) endSession(who session.Identity) {
 	ctx, cancel := context.WithTimeout(c.srv.ctx, onDisconnectTime)
 	defer cancel()
 	log := c.srv.opts.Logger.With("peer", c.peer, "user", who.Caller)

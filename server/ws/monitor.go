@@ -10,10 +10,10 @@ import (
 )
 
 // keepInterval is the longest time between two rounds of the keeper.
-const keepInterval = time.Second / 2
+const monitorInterval = time.Second / 2
 
 // lookPiece is the number of connections that the keeper looks at in one go.
-const lookPiece = 64
+const checksPerYield = 64
 
 // warnBefore is how long before its end a client is told that its token
 // expires: this long, or half of what is left when that is less.
@@ -24,9 +24,9 @@ const warnBefore = time.Minute
 const silentPings = 2
 
 // keep looks after all connections until the server is shut.
-func (s *Server) keep() {
+func (s *Server) monitor() {
 	shortest := min(s.opts.PingInterval, s.opts.AuthTimeout)
-	tick := time.NewTicker(max(min(shortest/4, keepInterval), time.Millisecond))
+	tick := time.NewTicker(max(min(shortest/4, monitorInterval), time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -41,7 +41,7 @@ func (s *Server) keep() {
 				if cutOff != nil && c.needsCluster() {
 					c.close(cutOff)
 				}
-				if c.look(now); i%lookPiece == 0 {
+				if c.check(now); i%checksPerYield == 0 {
 					runtime.Gosched() // thousands of them would hold up what is due now
 				}
 			}
@@ -57,12 +57,12 @@ func (c *conn) needsCluster() bool {
 }
 
 // look ends, warns or pings the connection, as is due. It does not block.
-func (c *conn) look(now time.Time) {
-	c.relieve(now)
+func (c *conn) check(now time.Time) {
+	c.interruptStalledWrite(now)
 	c.mu.Lock()
 	if c.silentLocked(now) && !c.working {
 		c.mu.Unlock()
-		c.cut()
+		c.abort()
 		return
 	}
 	err := c.expiredLocked(now)
@@ -82,34 +82,35 @@ func (c *conn) silentLocked(now time.Time) bool {
 	if now.Sub(heard) > (silentPings+1)*c.srv.opts.PingInterval {
 		return true
 	}
-	began := time.Unix(0, c.blocked.Load()) // what it takes slowly may stand before the ping
-	return c.asked.After(heard) && now.Sub(c.asked) > answerTime && now.Sub(began) > answerTime
+	began := time.Unix(0, c.writeBegan.Load()) // what it takes slowly may stand before the ping
+	return c.probedAt.After(heard) && now.Sub(c.probedAt) > probeTimeout &&
+		now.Sub(began) > probeTimeout
 }
 
 // answerTime is how long a client that is asked for a sign of life may take to give it.
-const answerTime = 5 * time.Second
+const probeTimeout = 5 * time.Second
 
 // ask has the client give a sign of life, and cuts it off if it does not answer soon. One that has
 // gone without a word, as a phone does that changes its network, holds the places of its live
 // queries, for which its user is refused another one.
-func (c *conn) ask() {
+func (c *conn) probe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.asked.After(time.Unix(0, c.lastRead.Load())) {
+	if c.probedAt.After(time.Unix(0, c.lastRead.Load())) {
 		return // it has still to answer
 	}
-	c.asked = time.Now()
+	c.probedAt = time.Now()
 	c.queueLocked(ws.OpPing, nil)
 }
 
 // stalled is how long a write may be blocked while too much waits for all.
-const stalled = time.Second
+const maxStall = time.Second
 
 // relieve has the present write time out now when too much waits for all
 // connections and this one takes none of it.
-func (c *conn) relieve(now time.Time) {
-	since := c.blocked.Load()
-	if since == 0 || !c.srv.opts.Total.Over() || now.Sub(time.Unix(0, since)) < stalled {
+func (c *conn) interruptStalledWrite(now time.Time) {
+	since := c.writeBegan.Load()
+	if since == 0 || !c.srv.opts.Total.Over() || now.Sub(time.Unix(0, since)) < maxStall {
 		return
 	}
 	if err := c.net.SetWriteDeadline(now); err != nil {
@@ -126,9 +127,9 @@ func (c *conn) expiredLocked(now time.Time) error {
 	switch {
 	case c.revoked && (len(c.subs) == 0 || now.After(c.closeAt)):
 		return errRevoked
-	case !c.known && now.Sub(c.opened) > c.srv.opts.AuthTimeout:
+	case !c.loggedIn && now.Sub(c.opened) > c.srv.opts.AuthTimeout:
 		return fault.New(fault.AuthRequired, "the client did not authenticate in time")
-	case c.known && !c.id.ExpiresAt.IsZero() && now.After(c.id.ExpiresAt):
+	case c.loggedIn && !c.id.ExpiresAt.IsZero() && now.After(c.id.ExpiresAt):
 		return fault.New(fault.TokenExpired, "the token has expired; connect with a new one")
 	}
 	return nil
