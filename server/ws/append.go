@@ -11,14 +11,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// A piece of streamed text is much shorter than the change that carries it. A client that announces
-// featureAppend receives a short message for each change that continues the previous one.
+// A piece of streamed text is much shorter than the change that carries it. A
+// client that announces featureAppend gets a short message for each change that
+// continues the previous one.
 const (
 	featureAppend           = "append"
 	typeAppend    wire.Type = "append"
 )
 
-// maxStoredAppend bounds the encoded size of the change that a subscription retains, in bytes.
+// maxStoredAppend bounds the encoded size of shortAppends.last, in bytes.
 const maxStoredAppend = 8 << 10
 
 // shortAppends is one subscription's state for featureAppend. Only the writer uses it.
@@ -27,7 +28,8 @@ type shortAppends struct {
 	last    *live.Event // the previous change, if it appended text
 }
 
-// shorten appends the short message for m, if it has one. Call it for each message, in order.
+// shorten appends m's short form, and reports whether it has one. It must see every
+// message, in order.
 func (a *shortAppends) shorten(dst []byte, id string, m live.Message) (_ []byte, ok bool) {
 	if _, progress := m.(live.Progress); progress || !a.enabled {
 		return dst, false

@@ -24,18 +24,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 )
 
-// Bounds of the inbox. A message is larger than the bytes at times: then it is
-// alone in there.
+// Limits of the inbox, in messages and bytes. An empty inbox accepts any message.
 const (
 	maxInbox      = 64
 	maxInboxBytes = 64 << 10
 )
 
-// lingerTime is how long a connection that was sent its close frame may take
-// to answer it.
+// lingerTime is how long a client may take to answer a close frame.
 const lingerTime = time.Second
 
-// conn is one connection.
+// conn is one WebSocket connection; the package comment describes its goroutines.
 type conn struct {
 	srv        *Server
 	net        net.Conn
@@ -43,57 +41,58 @@ type conn struct {
 	ctx        context.Context // ends with the connection
 	cancel     context.CancelFunc
 	opened     time.Time
-	lastRead   atomic.Int64 // unix nanoseconds of the last complete frame
-	writeBegan atomic.Int64 // unix nanoseconds when the present write began, 0 for none
-	budget     *live.Budget // of the changes that wait for it
+	lastRead   atomic.Int64 // when the last complete frame arrived, in Unix nanoseconds
+	writeBegan atomic.Int64 // when the current write began, in Unix nanoseconds, or 0
+	budget     *live.Budget // limits the changes queued for this connection
 	slots      *fair.Slots  // limits the statements of a user; nil for no limit
 	peer       string       // the client's address and port
 	upgradeID  string       // the request id of the upgrade
 	trace      trace.Context
-	number     int64        // of the connection, since the start
-	requests   atomic.Int64 // with statements
+	number     int64        // the connection's id in Server.Sessions
+	requests   atomic.Int64 // number of query messages that were run
 
-	limited *connlimit.Conn // nil for no limit
+	limited *connlimit.Conn // counts toward limits.connections; nil for no limit
 
-	incoming *memory.Account // of a large message that is being read; the reader's
-	handling *memory.Account // of the message that is handled, or nil; the worker's
+	incoming *memory.Account // charged for a large message while the reader reads it
+	handling *memory.Account // charged for the worker's current message, or nil
 
-	namespace ident.NamespaceID // of the last USE; the worker's
-	session   *engine.Session   // of its queries, nil before the first; the worker's
-	unknown   []wire.Unknown    // members of the message that is handled; the worker's
-	// onDisconnect is run when the client has left; the worker's.
+	// Only the worker uses these, and finish after the worker has exited.
+	namespace ident.NamespaceID // set by the last USE
+	session   *engine.Session   // holds the transaction; nil before the first query
+	unknown   []wire.Unknown    // unrecognized JSON members of the current message
+	// onDisconnect has the statements to run when the client leaves.
 	onDisconnect       []string
-	onDisconnectMemory *memory.Account // nil for short statements
-	binds              bool            // the session may have bound rows; the worker's
+	onDisconnectMemory *memory.Account // charged for onDisconnect; nil if it is short
+	binds              bool            // the session may have rows to delete on disconnect
 
 	mu       sync.Mutex
-	changed  sync.Cond // any of the following; L is mu
+	changed  sync.Cond // signalled when the fields below change; L is mu
 	id       session.Identity
-	loggedIn bool        // id is set
-	revoked  bool        // id is void
+	loggedIn bool        // a login has succeeded, so id is set
+	revoked  bool        // id's credentials are no longer valid
 	closeAt  time.Time   // when a revoked connection is closed, even if it has live queries
-	dialect  liveDialect // of the live queries to come, and of errors
+	dialect  liveDialect // for errors and new subscriptions
 	appends  bool        // the client has announced featureAppend
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
-	probedAt time.Time // when it was to give a sign of life; see ask
+	probedAt time.Time // when probe last sent a ping
 
-	lastUsed time.Time // of the login, or the end of the last request other than a ping
-	stateful bool      // see holdsState; as of the worker's last message
+	lastUsed time.Time // time of the login, or end of the last request but a ping
+	stateful bool      // the result of holdsState when the worker last exited
 
 	inbox      []received
 	inboxBytes int
-	working    bool // the worker runs
+	working    bool // the worker is running
 
-	outbox       []byte            // complete frames
-	outboxMemory []*memory.Account // of the large answers in outbox
-	writing      bool              // the writer runs
-	ready        []*sub            // have something to tell, oldest first
-	progress     bool              // cursors are to be moved
+	outbox       []byte            // complete frames that wait for the writer
+	outboxMemory []*memory.Account // charged for the large results in outbox
+	writing      bool              // the writer is running or queued
+	ready        []*sub            // subscriptions to poll, oldest first
+	progress     bool              // the writer should send newer cursors
 	subs         map[string]*sub
 	polls        slowPolls
 
-	finalFrame   []byte // the last frame; nothing follows it. nil while open
+	finalFrame   []byte // the close frame, which is written last; nil while open
 	writesEnded  bool   // nothing can be written any more
 	socketClosed bool   // the socket is closed
 }
@@ -104,18 +103,18 @@ type received struct {
 	memory *memory.Account // nil for a small message
 }
 
-// sub is a live query of a connection.
+// sub is one subscription of a connection, under the id that its client chose.
 type sub struct {
 	id      string
-	dialect liveDialect // as its client is told of it
+	dialect liveDialect // the connection's dialect when it subscribed
 	appends shortAppends
 	// Guarded by conn.mu.
-	live *live.Subscription // nil while it is being opened
-	// warnings are told with the next message that answers its client.
+	live *live.Subscription // nil while it is being opened, and after its last message
+	// warnings about the client's last request go out with the next reply; see isReply.
 	warnings []string
-	queued   bool           // stands in conn.ready
-	detached bool           // a poll that has outlasted its writer is running
-	polled   []live.Message // by such a poll, and not yet told
+	queued   bool           // it is in conn.ready
+	detached bool           // a slow poll is running; see slowPolls
+	polled   []live.Message // the result of a slow poll, not sent yet
 }
 
 func newConn(s *Server, c net.Conn, leftover []byte) *conn {
@@ -129,10 +128,9 @@ func newConn(s *Server, c net.Conn, leftover []byte) *conn {
 	return n
 }
 
-// serve waits until the client says something, takes that, and leaves the wait
-// for what follows to a goroutine of its own: reading has made the stack of this
-// one larger than an idle connection should keep. At the connection's end it
-// takes everything down that belongs to it.
+// serve is the reader. It waits for input and reads it, and then continues on a new
+// goroutine, because reading grows the stack more than an idle connection should
+// keep. When reading fails, it tears the connection down.
 func (c *conn) serve() {
 	if _, err := c.in.Peek(1); err != nil {
 		c.end(headerError(err))
@@ -145,7 +143,7 @@ func (c *conn) serve() {
 	c.srv.wg.Go(c.serve)
 }
 
-// end takes the connection down after err.
+// end tears the connection down after the read error err.
 func (c *conn) end(err error) {
 	if errors.Is(err, errClosed) {
 		err = nil
@@ -155,7 +153,7 @@ func (c *conn) end(err error) {
 	c.srv.forget(c)
 }
 
-// finish waits for worker and writer and releases what the connection holds.
+// finish waits for the worker and the writer, and releases all resources.
 func (c *conn) finish(err error) {
 	if errors.Is(err, errBroken) {
 		c.abort()
@@ -179,9 +177,9 @@ func (c *conn) finish(err error) {
 		account.Close()
 	}
 	c.mu.Unlock()
-	// Departing is slow during an outage, and a browser reconnects only once the socket is closed.
+	// endSession is slow in an outage, and a browser reconnects only once the socket closes.
 	slow := time.AfterFunc(lingerTime, c.abort)
-	c.endSession(c.id) // nobody else is left who uses it
+	c.endSession(c.id) // no other goroutine uses c.id any more
 	slow.Stop()
 	if err != nil && !errors.Is(err, errBroken) {
 		c.linger()
@@ -189,8 +187,8 @@ func (c *conn) finish(err error) {
 	c.abort()
 }
 
-// dropAllLocked frees the ids of all live queries, and returns those that the caller closes. One
-// that is being opened is closed by whoever opens it.
+// dropAllLocked removes all subscriptions, and returns the open ones for the caller
+// to close. One that is still being opened is closed by activate.
 func (c *conn) dropAllLocked() []*live.Subscription {
 	open := c.sourcesLocked()
 	c.subs = nil
@@ -207,11 +205,11 @@ func (c *conn) sourcesLocked() (open []*live.Subscription) {
 	return open
 }
 
-// dropReadyLocked forgets what live queries have to tell.
+// dropReadyLocked cancels all pending polls and cursor updates.
 func (c *conn) dropReadyLocked() { c.ready, c.progress = nil, false }
 
-// linger reads on for a moment: closing a socket that has unread data would
-// take back the close frame that was sent.
+// linger discards input for up to lingerTime. Closing a socket with unread data
+// resets it, and the client could lose the close frame.
 func (c *conn) linger() {
 	if err := c.net.SetReadDeadline(time.Now().Add(lingerTime)); err != nil {
 		return
@@ -220,9 +218,8 @@ func (c *conn) linger() {
 	c.srv.opts.Logger.Debug("websocket drained", "bytes", n, "error", err)
 }
 
-// close ends the connection: its live queries give up their places, what waits in the
-// outbox is written, then a close frame with the code and reason of err. Only the first
-// call has an effect.
+// close ends the connection gracefully: it closes the subscriptions, and the writer
+// sends the outbox and then a close frame for err. Only the first call has an effect.
 func (c *conn) close(err error) {
 	frame := closeFrame(err)
 	c.mu.Lock()
@@ -241,8 +238,8 @@ func closeFrame(err error) []byte {
 	return appendFrame(nil, ws.OpClose, ws.NewCloseFrameBody(ws.StatusCode(status), reason))
 }
 
-// sayFarewellLocked has a frame be the last one, unless there is one, and returns the live
-// queries to close.
+// beginCloseLocked sets the final frame, unless it is set, and returns the
+// subscriptions for the caller to close.
 func (c *conn) beginCloseLocked(frame []byte) []*live.Subscription {
 	if c.finalFrame != nil {
 		return nil
@@ -254,7 +251,7 @@ func (c *conn) beginCloseLocked(frame []byte) []*live.Subscription {
 	return c.dropAllLocked()
 }
 
-// cut breaks the connection off.
+// abort closes the socket at once, without a close frame.
 func (c *conn) abort() {
 	c.mu.Lock()
 	first := !c.socketClosed
@@ -273,11 +270,11 @@ func (c *conn) abort() {
 	}
 }
 
-// openLocked reports whether messages are still to be handled.
+// openLocked reports whether the connection has not begun to close.
 func (c *conn) openLocked() bool { return c.finalFrame == nil }
 
-// receive puts a message into the inbox, waiting while that is full. The message takes over the
-// account in incoming.
+// receive appends msg to the inbox, and blocks while that is full. The entry takes
+// over c.incoming.
 func (c *conn) receive(msg []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -324,8 +321,8 @@ func (c *conn) work() {
 	}
 }
 
-// send puts a text message into the outbox, waiting while that is full. What
-// is sent after close is dropped.
+// send appends a text message to the outbox, and blocks while that is full. After
+// close it drops the message.
 func (c *conn) send(payload []byte) { c.sendFrame(ws.OpText, payload) }
 
 func (c *conn) sendFrame(op ws.OpCode, payload []byte) {
@@ -342,7 +339,7 @@ func (c *conn) awaitRoomLocked(n int) {
 	}
 }
 
-// queueLocked puts a frame into the outbox, however full.
+// queueLocked appends a frame to the outbox, even if that is full.
 func (c *conn) queueLocked(op ws.OpCode, payload []byte) {
 	if !c.openLocked() {
 		return
@@ -356,7 +353,7 @@ func (c *conn) queueLocked(op ws.OpCode, payload []byte) {
 	c.startWriterLocked()
 }
 
-// wake has the writer poll s. It does not block: it is called by committers.
+// wake queues s for the writer to poll. Commits call it, so it must not block.
 func (c *conn) wake(s *sub) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -380,10 +377,10 @@ func (c *conn) startWriterLocked() {
 	c.watchPollLocked()
 }
 
-// goWrite starts a writer that begins with the given messages. finish waits for it.
+// goWrite starts a writer, which takes over the unwritten frames in pending.
 func (c *conn) goWrite(pending []byte) { c.srv.writers.add(func() { c.write(pending) }) }
 
-// identity returns who the client is; an AUTH_REQUIRED error until it said so.
+// identity returns the client's identity, or an error if it has no valid login.
 func (c *conn) identity() (session.Identity, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -397,7 +394,6 @@ func (c *conn) identity() (session.Identity, error) {
 	return c.id, nil
 }
 
-// speaks returns the dialect of the client.
 func (c *conn) currentDialect() liveDialect {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -407,8 +403,8 @@ func (c *conn) currentDialect() liveDialect {
 var errRevoked = fault.New(fault.InvalidCredentials,
 	"the account has changed and its earlier credentials are no longer valid; log in again")
 
-// confirm looks whether the identity that was just set, on a connection that
-// Revoke finds, has become void since it was checked.
+// recheckIdentity closes the connection if its new identity was revoked after the
+// credentials were verified, but before Server.Revoke could find it.
 func (c *conn) recheckIdentity() {
 	id, err := c.identity()
 	if err != nil {
@@ -419,9 +415,9 @@ func (c *conn) recheckIdentity() {
 	}
 }
 
-// revoke makes the identity void if a change of a user has ended it: their login, or the
-// right to act for them. Its live queries end at once. The keeper closes the connection, so that
-// what runs can answer.
+// revoke invalidates the identity if a change to u has ended its login, or its
+// right to act for u. Subscriptions end at once. The monitor closes the connection
+// later, so that their last messages can be sent.
 func (c *conn) revoke(u ident.UserID) {
 	id, err := c.identity()
 	if err != nil || id.Caller != u && id.As != u || c.srv.opts.Callers.Auth.Current(id) == nil {

@@ -13,23 +13,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// liveDialect is how a client is told of its live queries: all that differs is here, and in
-// docs/format/protocol.md.
+// liveDialect is a variant of the live query protocol. All differences are in this
+// file, and in docs/format/protocol.md.
 type liveDialect uint8
 
 const (
-	// own is the protocol of our clients, and of those that announce nothing.
+	// nativeDialect is the default, which this project's clients use.
 	nativeDialect liveDialect = iota
-	// plain is that of the clients of the public KalamDB: rows are whole and have their
-	// cursor inside, and a client that has to begin again is told so by an error.
+	// publicDialect is for the public KalamDB's clients. Rows are complete and contain
+	// their cursor, and a resync is reported as an error.
 	publicDialect
-	// relayed has the rows of plain, for a node of the former release that tells them to a client
-	// of its own, and the messages of own that the node needs to know what was told.
+	// relayDialect is for a node of release 0.1 that relays to such a client. It has
+	// the rows of publicDialect, and also sends progress, schema and resync messages.
 	relayDialect
 )
 
-// announced returns the dialect that an authenticate message asks for, before if it asks
-// for none.
+// requestedDialect returns the dialect that m asks for, or before if it names none.
 func requestedDialect(m *credentials, before liveDialect) liveDialect {
 	switch {
 	case m.Features != nil:
@@ -40,10 +39,10 @@ func requestedDialect(m *credentials, before liveDialect) liveDialect {
 	return before
 }
 
-// whole reports whether updates are told by the whole row.
+// whole reports whether updates carry the whole row, even if text was only appended.
 func (d liveDialect) whole() bool { return d != nativeDialect }
 
-// says returns what is told in place of m, nil for nothing.
+// translate returns the message to send in place of m, or nil to send none.
 func (d liveDialect) translate(m live.Message) live.Message {
 	if d == nativeDialect {
 		return m
@@ -66,8 +65,8 @@ func (d liveDialect) translate(m live.Message) live.Message {
 	return m
 }
 
-// AppendForNode appends the frames that tell a node of the former release of a live query, for a
-// client of its own: in rows that are whole after updates, or not. The next release does without.
+// AppendForNode appends the frames of m for a node of release 0.1, which relays
+// them to its client. whole selects the row format of the public KalamDB's clients.
 func AppendForNode(
 	dst []byte, whole bool, id string, columns []result.Column, m live.Message,
 ) []byte {
@@ -81,7 +80,7 @@ func AppendForNode(
 var errExpired = fault.New(fault.CursorExpired,
 	"the changes after the cursor are no longer available; subscribe again without a cursor")
 
-// whyEnded are the errors for live queries that ended without their client's doing.
+// endErrors has the errors that dialects other than the native one add to an Ended.
 var endErrors = map[live.EndReason]error{
 	live.Killed:       fault.New(fault.Cancelled, "the live query was ended by KILL LIVE QUERY"),
 	live.TableDropped: fault.New(fault.TableNotFound, "the live query's table was dropped"),
@@ -89,8 +88,8 @@ var endErrors = map[live.EndReason]error{
 		"access to the live query's rows was revoked"),
 }
 
-// encode returns what writes the part of a change that all who follow the query have.
-// Queries whose updates are whole are followed by no client of own.
+// encode returns the encoder for a change's shared body. An event caches only one
+// encoding, which is safe because native clients never share one with the others.
 func (d liveDialect) encode() func(*live.Event) []byte {
 	if d == nativeDialect {
 		return encodeChange
@@ -100,8 +99,8 @@ func (d liveDialect) encode() func(*live.Event) []byte {
 
 func encodeChange(e *live.Event) []byte { return appendEvent(nil, e, rowForm{}) }
 
-// encodePlain is encodeChange with the cursor in each row. Clients pass over rows that are
-// not behind the cursor they have: of the steps that have one seq, only the last tells it.
+// encodePlain is encodeChange with the cursor in each row. Clients skip rows that are
+// not after their cursor, so among steps with one seq, only the last carries it.
 func encodePlain(e *live.Event) []byte {
 	if e.Step() && !e.Commit {
 		return appendEvent(nil, e, rowForm{public: true})
@@ -109,14 +108,15 @@ func encodePlain(e *live.Event) []byte {
 	return appendEvent(nil, e, rowsAt(int64(e.Seq)))
 }
 
-// rowForm is how rows are written.
+// rowForm is a JSON format for rows.
 type rowForm struct {
-	public bool   // values are those of sqljson.AppendPublicValue
-	cursor string // members that take the place of columns of their names; "" for none
+	public bool   // encode values with sqljson.AppendPublicValue
+	cursor string // JSON members that replace the columns _seq and _version, or ""
 }
 
-// ofBatch returns the form of a snapshot's rows. A batch that is not the last is no base to
-// resume from: its rows have its number, from 1, a cursor before all others.
+// ofBatch returns the format of a snapshot's rows. A client can't resume from a
+// batch before the last, so its rows get the batch's number, from 1, as a cursor
+// that precedes all real ones.
 func (d liveDialect) ofBatch(m live.Batch) rowForm {
 	switch {
 	case d == nativeDialect:
@@ -127,7 +127,7 @@ func (d liveDialect) ofBatch(m live.Batch) rowForm {
 	return rowsAt(int64(m.Num) + 1)
 }
 
-// colVersion is another name of system.ColSeq, which later clients read.
+// colVersion is the name under which newer public clients read system.ColSeq.
 const colVersion = "_version"
 
 func rowsAt(seq int64) rowForm {
@@ -135,8 +135,8 @@ func rowsAt(seq int64) rowForm {
 	return rowForm{true, `"` + system.ColSeq + `":"` + text + `","` + colVersion + `":"` + text + `"`}
 }
 
-// append appends rows as a list of objects. A value that JSON has no form for, which no
-// statement can store, becomes null.
+// append appends rows as an array of objects. A value that JSON can't represent,
+// and no statement can store, becomes null.
 func (f rowForm) append(dst []byte, columns []result.Column, rows [][]value.Value) []byte {
 	write := value.AppendJSON
 	if f.public {
@@ -176,7 +176,7 @@ func (d liveDialect) appendColumns(dst []byte, columns []result.Column) []byte {
 	return sqljson.AppendPublicSchema(dst, columns)
 }
 
-// appendError appends an error message, id is "" for one that is about no subscription.
+// appendError appends an error message. id is "" unless it concerns a subscription.
 func (d liveDialect) appendError(dst []byte, id string, err error, warnings ...string) []byte {
 	dst = append(dst, `{"type":"`+wire.TypeError+`"`...)
 	if id != "" || d != nativeDialect {
@@ -186,7 +186,7 @@ func (d liveDialect) appendError(dst []byte, id string, err error, warnings ...s
 	return appendFault(appendTexts(dst, "warnings", warnings), err)
 }
 
-// expiring returns the warning that the credentials end, nil for none.
+// expiring returns the auth_expiring message, or nil if the dialect has none.
 func (d liveDialect) expiring(at time.Time) []byte {
 	if d == publicDialect {
 		return nil

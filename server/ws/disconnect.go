@@ -16,19 +16,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Bounds of what a client may have run when it leaves.
+// Limits on a client's on_disconnect statements.
 const (
 	maxOnDisconnect       = 16
 	maxOnDisconnectBytes  = 16 << 10
 	freeOnDisconnectBytes = 1 << 10
 	onDisconnectTime      = time.Minute // for all statements, with their retries
 	onDisconnectPause     = time.Second
-	// maxRetrying bounds the ended connections that wait for an outage to end. Others try once.
+	// maxRetrying bounds the connections that retry during an outage. Others try once.
 	maxRetrying = 100_000
 )
 
-// checkOnDisconnect refuses statements that could not be run when the client
-// has left: those that do more than change rows.
+// checkOnDisconnect rejects statements that exceed the limits or are not row writes.
 func checkOnDisconnect(statements []string) error {
 	if len(statements) > maxOnDisconnect || totalLength(statements) > maxOnDisconnectBytes {
 		return fault.New(fault.InvalidParameter,
@@ -51,7 +50,7 @@ func checkOnDisconnect(statements []string) error {
 	return nil
 }
 
-// setOnDisconnect replaces the statements, and charges for long ones like a live query.
+// setOnDisconnect replaces the statements. Long ones count as live query memory.
 func (c *conn) setOnDisconnect(who session.Identity, statements []string) error {
 	var account *memory.Account
 	if size := totalLength(statements); size > freeOnDisconnectBytes {
@@ -73,8 +72,9 @@ func totalLength(statements []string) (n int) {
 	return n
 }
 
-// depart does what a client asked for, by the rights that it has now, and lets
-// go of its transaction and its bound rows. Nothing else runs on the connection.
+// endSession runs the on_disconnect statements if who's login is still valid,
+// deletes the bound rows and rolls back an open transaction. It must not run
+// concurrently with a request.
 func (c *conn) endSession(who session.Identity) {
 	ctx, cancel := context.WithTimeout(c.srv.ctx, onDisconnectTime)
 	defer cancel()
@@ -86,7 +86,7 @@ func (c *conn) endSession(who session.Identity) {
 		}
 		if err := c.runOnDisconnect(ctx, who, sql); err != nil {
 			log.Info("a statement of on_disconnect failed", "code", fault.CodeOf(err))
-			log.Debug("the error of on_disconnect", "error", err) // which may quote a row
+			log.Debug("the error of on_disconnect", "error", err) // Debug only, as it may quote a row
 		}
 	}
 	c.onDisconnectMemory.Close()
@@ -111,7 +111,8 @@ func isOutage(err error) bool {
 	return code == fault.NoQuorum || code == fault.NotLeader || code == fault.ForwardFailed
 }
 
-// runOnDisconnect retries a statement during an outage. Its request id makes it take effect once.
+// runOnDisconnect runs one statement, and retries during an outage until ctx ends.
+// Its request id makes it take effect at most once.
 func (c *conn) runOnDisconnect(ctx context.Context, who session.Identity, sql string) error {
 	req := engine.Request{
 		SQL: sql, Namespace: c.namespace, Remote: caller.Address(c.peer), RequestID: rand.Text(),

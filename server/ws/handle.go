@@ -26,8 +26,7 @@ import (
 // maxIDBytes bounds the ids that a client gives to subscriptions and queries.
 const maxIDBytes = 256
 
-// handleSafely handles a message; a panic is the server's fault and is told as
-// INTERNAL.
+// handleSafely handles a message, and sends the client any error. A panic is INTERNAL.
 func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -49,7 +48,7 @@ func (c *conn) panicked(p any) error {
 	return fault.New(fault.Internal, "internal error; see the server's log for details")
 }
 
-// logFailure logs an error that is the server's fault: the client is not told its cause.
+// logFailure logs err if it is the server's fault, since the client gets no details.
 func (c *conn) logFailure(requestID string, err error) {
 	if code := fault.CodeOf(err); code == fault.Internal || code == fault.Corruption {
 		c.srv.opts.Logger.Error("request failed", "path", wire.PathWS, "request_id", requestID,
@@ -57,8 +56,8 @@ func (c *conn) logFailure(requestID string, err error) {
 	}
 }
 
-// read decodes a message of a client that wire.DecodeStrict has read, and notes the
-// members that it does not know: the answer tells of them.
+// decode decodes msg into m, and stores unrecognized members in c.unknown for the
+// reply's warnings. msg must have passed wire.DecodeStrict.
 func (c *conn) decode(msg []byte, m any) error {
 	defer c.takeTurn(msg)()
 	if err := c.chargeMessage(msg); err != nil {
@@ -71,9 +70,8 @@ func (c *conn) decode(msg []byte, m any) error {
 	return err
 }
 
-// handle does what a message asks for. An error is answered by an error
-// message with the id of the subscription that it is about, and the connection
-// goes on.
+// handle executes one client message. The caller sends an error to the client, with
+// id if it concerns a subscription; the connection stays open.
 func (c *conn) handle(msg []byte) (id string, err error) {
 	var env wire.Envelope
 	endTurn := c.takeTurn(msg)
@@ -123,7 +121,7 @@ func (c *conn) sendJSON(v any) error {
 	return nil
 }
 
-// credentials is an authenticate message. User is another name of Username.
+// credentials is an authenticate message. User is an alias of Username.
 type credentials struct {
 	wire.Authenticate
 	User     string          `json:"user"`
@@ -147,7 +145,7 @@ func (c *conn) authenticate(msg []byte) error {
 	}
 	before, idErr := c.identity()
 	if err == nil && idErr == nil && before.Caller == id.Caller && before.As != "" {
-		// A newer token of the same caller goes on acting for whom the upgrade has named.
+		// A renewed token keeps acting for the user that the upgrade request named.
 		id, err = c.srv.opts.Callers.Auth.ActAs(c.ctx, id, string(before.As))
 	}
 	if err == nil {
@@ -167,7 +165,8 @@ func (c *conn) authenticate(msg []byte) error {
 	return nil
 }
 
-// lacking returns err, or what is missing in m when that may be why.
+// explainMissing replaces a login error if a required member of m is empty, since
+// the client may have misspelled its name.
 func (c *conn) explainMissing(m *credentials, err error) error {
 	code := fault.CodeOf(err)
 	switch {
@@ -199,9 +198,9 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 		"unknown authentication method; use %q or %q", wire.MethodJWT, wire.MethodBasic)
 }
 
-// welcome takes the outcome of a login. The same user goes on with the new
-// credentials; another one's subscriptions end before anything else is told. A
-// failure closes the connection.
+// finishLogin applies and reports the result of a login. The same user keeps their
+// subscriptions, while a different user ends them first. A failure closes the
+// connection.
 func (c *conn) finishLogin(id session.Identity, err error) {
 	if err = replica.NotForwarded(err); err != nil {
 		c.send(appendAuthError(nil, err))
@@ -266,8 +265,7 @@ func (c *conn) loadOlder(msg []byte) (string, error) {
 	return m.SubscriptionID, err
 }
 
-// unsubscribe frees the id at once; the last message of the subscription
-// follows.
+// unsubscribe frees the id at once. The writer sends the last message later.
 func (c *conn) unsubscribe(msg []byte) (string, error) {
 	var m wire.Unsubscribe
 	if err := c.decode(msg, &m); err != nil {
@@ -281,7 +279,8 @@ func (c *conn) unsubscribe(msg []byte) (string, error) {
 	return m.SubscriptionID, err
 }
 
-// find returns the subscription that a message is about, and its live query.
+// find returns the open subscription with the given id, and attaches the current
+// message's warnings to it.
 func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 	if id == "" {
 		return nil, nil, wire.Missing(fault.NotFound, "subscription_id", c.unknown)
@@ -295,7 +294,7 @@ func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 	return nil, nil, fault.New(fault.NotFound, "this connection has no subscription %.64q", id)
 }
 
-// query runs SQL and answers with a result, also when it fails.
+// query runs SQL and sends a result message, even if the SQL fails.
 func (c *conn) query(who session.Identity, msg []byte) error {
 	start := time.Now()
 	var m wire.Query
@@ -388,8 +387,8 @@ func (c *conn) acquire(who session.Identity) (fair.Slot, error) {
 	return c.slots.Acquire(c.ctx, fair.Claim{User: who.Caller, Role: who.Role, Unshared: true})
 }
 
-// namespaceOf returns the namespace for table names without one: the one that a message
-// names, else that of the last USE.
+// namespaceOf returns the namespace for unqualified table names: named if it is
+// set, and otherwise that of the last USE.
 func (c *conn) namespaceOf(named string) ident.NamespaceID {
 	if named != "" {
 		return ident.NamespaceID(strings.ToLower(named))

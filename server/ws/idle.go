@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 )
 
-// At limits.connections, an idle WebSocket makes room for another account's first one.
+// At limits.connections, an idle WebSocket is closed to admit another account's first.
 var _ connlimit.Socket = (*conn)(nil)
 
 // holdsState reports whether the end of the connection would roll back a transaction or change
@@ -25,14 +25,12 @@ func (c *conn) idleLocked() bool {
 	return c.loggedIn && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
 }
 
-// IdleSince implements connlimit.Socket.
 func (c *conn) IdleSince() (time.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.lastUsed, c.idleLocked()
 }
 
-// CloseIfIdle implements connlimit.Socket.
 func (c *conn) CloseIfIdle(reason error) bool {
 	frame := closeFrame(reason)
 	c.mu.Lock()

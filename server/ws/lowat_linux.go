@@ -5,17 +5,15 @@ import (
 	"syscall"
 )
 
-// unsentBytes is what the system takes of a connection beyond what it can send
-// at once: it keeps a client that does not read from filling the server's part
-// of the network's buffers, which grow to megabytes, and does not slow down
-// one that reads.
+// unsentBytes limits the data that the kernel buffers beyond what it can send at
+// once. Without it, a client that does not read would pin megabytes of socket
+// buffer. It does not slow down a client that reads.
 const unsentBytes = 16 << 10
 
-// tcpNotSentLowat is TCP_NOTSENT_LOWAT, which package syscall does not name.
+// tcpNotSentLowat is TCP_NOTSENT_LOWAT, which package syscall does not define.
 const tcpNotSentLowat = 25
 
-// boundUnsent sets the bound on a TCP connection. Without it the connection
-// works as well, and costs more when its client stalls.
+// boundUnsent applies unsentBytes to a TCP connection. A failure only costs memory.
 func boundUnsent(c net.Conn) error {
 	for {
 		wrapped, ok := c.(interface{ NetConn() net.Conn })

@@ -4,5 +4,5 @@ package ws
 
 import "net"
 
-// boundUnsent does nothing where the bound is not known to exist.
+// boundUnsent does nothing here: only on Linux is unsent socket data limited.
 func boundUnsent(net.Conn) error { return nil }

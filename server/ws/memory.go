@@ -31,8 +31,8 @@ func closeAccounts(accounts []*memory.Account) {
 	}
 }
 
-// chargeIncoming charges for a message that has grown to n bytes, until it has been handled. The
-// rest of a refused message is not read, so the refusal ends the connection.
+// chargeIncoming charges for a message that has grown to n bytes, until it is handled.
+// An error closes the connection, because the rest of the message is not read.
 func (c *conn) chargeIncoming(n int) error {
 	if n <= memory.Allowance {
 		return nil
@@ -43,14 +43,14 @@ func (c *conn) chargeIncoming(n int) error {
 	return c.incoming.Resize(int64(n))
 }
 
-// lastIdentity returns who the client was when it last authenticated, even if that has expired.
+// lastIdentity returns the identity of the last login, even if it was revoked.
 func (c *conn) lastIdentity() session.Identity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.id
 }
 
-// chargeMessage charges for the message that is handled, before its values are decoded.
+// chargeMessage charges for the memory that decoding msg will need.
 func (c *conn) chargeMessage(msg []byte) error {
 	if len(msg) <= smallMessage {
 		return nil
@@ -82,8 +82,8 @@ func treeSize(msg []byte) int64 {
 	return int64(size)
 }
 
-// takeTurn waits for the user's turn if a message is large, because decoding does not yield. The
-// caller must call the result when it has decoded the message.
+// takeTurn waits for the user's turn on the CPU if msg is large, because decoding
+// can't yield. The caller must call end after decoding.
 func (c *conn) takeTurn(msg []byte) (end func()) {
 	if len(msg) <= memory.Allowance || c.srv.opts.Scheduler == nil {
 		return func() {}
@@ -109,8 +109,8 @@ func idsOf(msg []byte) (query, subscription string) {
 	return m.ID, m.Subscription.ID
 }
 
-// sendResult is send for the answer to a query. The outbox's copy of a large answer stays charged
-// until it is written. It takes over from the encoder's buffer, so it is not refused.
+// sendResult is send for a query's result. A large one stays charged until it is
+// written. That charge replaces the encoder's, so it is never refused.
 func (c *conn) sendResult(who session.Identity, payload []byte) {
 	if len(payload) <= memory.Allowance {
 		c.send(payload)

@@ -7,15 +7,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// The encoding of a live query's message can be far larger than its stored rows: a select list
-// may repeat a column, each row repeats the names, and JSON escapes a control character as six
-// bytes. A client that does not read keeps it in memory. So a large one is charged before it is
-// made, and until it is written. A refusal ends the subscription.
+// The encoding of a live query's message can be far larger than its stored rows: a
+// select list may repeat a column, each row repeats the names, and JSON escapes a
+// control character as six bytes. So a large message is charged from before it is
+// encoded until it is written. If the charge is refused, the subscription ends.
 
 // maxEscape is the most bytes that one byte of a text takes in JSON.
 const maxEscape = 6
 
-// chargeLive charges for writing m. It returns nil for a small message.
+// chargeLive charges for writing m. The account is nil for a small message.
 func (c *conn) chargeLive(s *sub, source *live.Subscription, m live.Message) (
 	*memory.Account, error,
 ) {
@@ -39,8 +39,8 @@ func (c *conn) chargeSize(size int64) (*memory.Account, error) {
 	return account, account.Grow(size)
 }
 
-// chargeChange encodes a large change. All its subscribers share the encoding, so the first pays.
-// The others pay too only while more waits for all sockets than live.total_size allows.
+// chargeChange encodes a large change. Its subscribers share the encoding, so the
+// first one pays. The others pay too only while Options.Total is exceeded.
 func (c *conn) chargeChange(d liveDialect, e *live.Event) (account *memory.Account, err error) {
 	size := changeSize(e)
 	if maxEscape*size <= memory.Allowance {
@@ -62,8 +62,8 @@ func (c *conn) chargeChange(d liveDialect, e *live.Event) (account *memory.Accou
 	return account, err
 }
 
-// chargePolled charges for the messages of a detached poll while they wait for the writer. If that
-// is refused, it returns the end of the subscription in their place.
+// chargePolled charges for a detached poll's messages while they wait for the
+// writer. If the charge is refused, it returns an Ended instead.
 func (c *conn) chargePolled(msgs []live.Message) ([]live.Message, *memory.Account) {
 	var size int64
 	for _, m := range msgs {

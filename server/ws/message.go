@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// answers reports whether a message of a live query answers one of its client, and so
-// has warnings about that.
+// isReply reports whether m responds to a client's request, and so carries the
+// warnings about that request.
 func isReply(m live.Message) bool {
 	switch m.(type) {
 	case live.Ack, live.Batch, live.Ended:
@@ -23,8 +23,8 @@ func isReply(m live.Message) bool {
 	return false
 }
 
-// appendLive appends the frame, or the frames, of a live query's message.
-// columns are those of its snapshot.
+// appendLive appends the frames for a live query's message. columns describes a
+// batch's rows.
 func (d liveDialect) appendLive(
 	dst []byte, id string, columns []result.Column, m live.Message, warnings ...string,
 ) []byte {
@@ -62,7 +62,7 @@ func (d liveDialect) appendLive(
 	return dst
 }
 
-// begin appends the members that every message of a subscription has.
+// begin starts a message's JSON object with its type and subscription id.
 func begin(dst []byte, t wire.Type, id string) []byte {
 	dst = append(dst, `{"type":"`...)
 	dst = append(dst, t...)
@@ -84,7 +84,7 @@ func appendEnded(dst []byte, m live.Ended) []byte {
 	return appendReason(appendCursor(dst, m.Groups), string(m.Reason))
 }
 
-// appendCursor appends the cursor of a live query over all groups, nothing for others.
+// appendCursor appends the cursor of a query over all groups, unless it is empty.
 func appendCursor(dst []byte, cursor string) []byte {
 	if cursor == "" {
 		return dst
@@ -108,7 +108,7 @@ func (d liveDialect) appendSchema(dst []byte, m live.Schema) []byte {
 	return strconv.AppendUint(dst, uint64(m.SchemaVersion), 10)
 }
 
-// appendTexts appends a member with a list of texts, nothing for an empty one.
+// appendTexts appends a JSON member with an array of strings, unless that is empty.
 func appendTexts(dst []byte, member string, texts []string) []byte {
 	if len(texts) == 0 {
 		return dst
@@ -126,7 +126,7 @@ func (d liveDialect) appendAck(dst []byte, m live.Ack, warnings []string) []byte
 	dst = d.appendSchema(dst,
 		live.Schema{Columns: m.Columns, Key: m.Key, SchemaVersion: m.SchemaVersion})
 	dst = appendTexts(dst, "warnings", slices.Concat(m.Warnings, warnings))
-	dst = append(dst, `,"total_rows":0`...) // they are not counted before they are read
+	dst = append(dst, `,"total_rows":0`...) // the count is unknown before the rows are read
 	dst = appendControl(dst, live.Batch{HasMore: true, Status: live.Loading})
 	return append(appendOmittedGroups(dst, m.OmittedGroups), '}')
 }
@@ -154,15 +154,14 @@ func appendControl(dst []byte, m live.Batch) []byte {
 	return append(appendCursor(dst, m.Groups), '}')
 }
 
-// appendChange appends the frame of a change. What is the same for all who
-// follow the query is encoded once.
+// appendChange appends a change's frame. Its body is encoded once for all subscribers.
 func (d liveDialect) appendChange(dst []byte, id string, e *live.Event) []byte {
 	shared := e.Encoded(d.encode())
 	return append(appendChangeHead(dst, id, len(shared)), shared...)
 }
 
-// appendChangeHead appends the beginning of the frame of a change, up to the
-// shared part.
+// appendChangeHead appends the start of a change's frame, up to the shared body,
+// whose length is shared.
 func appendChangeHead(dst []byte, id string, shared int) []byte {
 	var head [128]byte
 	start := begin(head[:0], wire.TypeChange, id)
@@ -170,7 +169,7 @@ func appendChangeHead(dst []byte, id string, shared int) []byte {
 	return append(dst, start...)
 }
 
-// appendEvent appends the part of a change behind its subscription's id.
+// appendEvent appends a change's shared body: everything after the subscription id.
 func appendEvent(b []byte, e *live.Event, f rowForm) []byte {
 	b = append(b, `,"change_type":"`...)
 	b = append(append(b, e.Type...), '"')

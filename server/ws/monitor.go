@@ -9,21 +9,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
-// keepInterval is the longest time between two rounds of the keeper.
+// monitorInterval is the longest time between two rounds of the monitor.
 const monitorInterval = time.Second / 2
 
-// lookPiece is the number of connections that the keeper looks at in one go.
+// checksPerYield is how many connections the monitor checks before it yields the CPU.
 const checksPerYield = 64
 
-// warnBefore is how long before its end a client is told that its token
-// expires: this long, or half of what is left when that is less.
+// warnBefore is how long before a token expires its client is warned. It is capped
+// at half of the token's remaining life at login.
 const warnBefore = time.Minute
 
-// silentPings is how many pings may pass without a frame from the client. While
-// the worker is busy nothing may be read, so silence means nothing.
+// silentPings is how many pings may go unanswered before a connection is aborted. A
+// busy worker suspends that rule, because a full inbox stops the reader.
 const silentPings = 2
 
-// keep looks after all connections until the server is shut.
+// monitor checks all connections periodically, until stopAccepting is called.
 func (s *Server) monitor() {
 	shortest := min(s.opts.PingInterval, s.opts.AuthTimeout)
 	tick := time.NewTicker(max(min(shortest/4, monitorInterval), time.Millisecond))
@@ -42,21 +42,22 @@ func (s *Server) monitor() {
 					c.close(cutOff)
 				}
 				if c.check(now); i%checksPerYield == 0 {
-					runtime.Gosched() // thousands of them would hold up what is due now
+					runtime.Gosched() // a long round would delay requests and deliveries
 				}
 			}
 		}
 	}
 }
 
-// needsCluster reports whether the client relies on more than the answers to its requests.
+// needsCluster reports whether the connection has subscriptions or session state,
+// which a node that has lost the cluster can't maintain.
 func (c *conn) needsCluster() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.subs) > 0 || c.stateful
 }
 
-// look ends, warns or pings the connection, as is due. It does not block.
+// check closes, warns or pings the connection, whichever is due. It does not block.
 func (c *conn) check(now time.Time) {
 	c.interruptStalledWrite(now)
 	c.mu.Lock()
@@ -82,32 +83,32 @@ func (c *conn) silentLocked(now time.Time) bool {
 	if now.Sub(heard) > (silentPings+1)*c.srv.opts.PingInterval {
 		return true
 	}
-	began := time.Unix(0, c.writeBegan.Load()) // what it takes slowly may stand before the ping
+	began := time.Unix(0, c.writeBegan.Load()) // the ping may be queued after a slow write
 	return c.probedAt.After(heard) && now.Sub(c.probedAt) > probeTimeout &&
 		now.Sub(began) > probeTimeout
 }
 
-// answerTime is how long a client that is asked for a sign of life may take to give it.
+// probeTimeout is how long a client may take to answer a probe.
 const probeTimeout = 5 * time.Second
 
-// ask has the client give a sign of life, and cuts it off if it does not answer soon. One that has
-// gone without a word, as a phone does that changes its network, holds the places of its live
-// queries, for which its user is refused another one.
+// probe pings the client, and the monitor aborts it unless it answers in time. It
+// is called when the user is out of subscription slots, which may be held by a
+// client that vanished, such as a phone that changed networks.
 func (c *conn) probe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.probedAt.After(time.Unix(0, c.lastRead.Load())) {
-		return // it has still to answer
+		return // the previous probe is still unanswered
 	}
 	c.probedAt = time.Now()
 	c.queueLocked(ws.OpPing, nil)
 }
 
-// stalled is how long a write may be blocked while too much waits for all.
+// maxStall is how long a write may block while Options.Total is exceeded.
 const maxStall = time.Second
 
-// relieve has the present write time out now when too much waits for all
-// connections and this one takes none of it.
+// interruptStalledWrite makes a write that has blocked for maxStall time out now,
+// if too much data is queued for all connections together.
 func (c *conn) interruptStalledWrite(now time.Time) {
 	since := c.writeBegan.Load()
 	if since == 0 || !c.srv.opts.Total.Over() || now.Sub(time.Unix(0, since)) < maxStall {
@@ -118,9 +119,9 @@ func (c *conn) interruptStalledWrite(now time.Time) {
 	}
 }
 
-// revokeGrace is how long a revoked connection stays open for its live queries to send their
-// last message, which closing would discard. It runs no statements meanwhile. With keepInterval,
-// it adds up to less than a second.
+// revokeGrace is how long a revoked connection stays open, without running
+// statements, so that its subscriptions can send their last messages. With
+// monitorInterval, it adds up to less than a second.
 const revokeGrace = 400 * time.Millisecond
 
 func (c *conn) expiredLocked(now time.Time) error {

@@ -14,15 +14,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
 
-// maxStrangerBytes is the largest message of a client that has not said who it
-// is.
+// maxAnonymousBytes is the largest message accepted before login.
 const maxAnonymousBytes = 64 << 10
 
-// readStep is what a payload's buffer grows by at first, so that a header that
-// promises much costs nothing until it comes.
+// readStep is the first size of a payload's buffer. The buffer doubles as data
+// arrives, so a header that claims a huge length costs little.
 const readStep = 4 << 10
 
-// protocolError ends a connection with a status code of its own.
+// protocolError closes a connection with a specific WebSocket status code.
 type protocolError struct {
 	status    int
 	code      fault.Code
@@ -30,7 +29,6 @@ type protocolError struct {
 	message   string
 }
 
-// Error implements error.
 func (e *protocolError) Error() string { return fmt.Sprintf("ws: %d %s", e.status, e.message) }
 
 func (e *protocolError) reason() string {
@@ -44,9 +42,8 @@ func protocolFault(status ws.StatusCode, code fault.Code, format string, args ..
 // errBroken means that the connection can't be read any more.
 var errBroken = errors.New("ws: connection lost")
 
-// readMessages puts the messages that have begun to come into the inbox. It
-// fails when the client has closed the connection (errClosed) or broken it off
-// (errBroken), or the protocol (*protocolError).
+// readMessages moves messages into the inbox until the read buffer is empty. It
+// returns errClosed, errBroken, or a *protocolError for invalid input.
 func (c *conn) readMessages() error {
 	for {
 		msg, err := c.readMessage()
@@ -66,8 +63,8 @@ func (c *conn) readMessages() error {
 // errClosed means that the client sent a close frame.
 var errClosed = errors.New("ws: closed by the client")
 
-// readMessage returns the next text message, its fragments joined, and answers
-// the control frames before and between them.
+// readMessage returns the next text message, with its fragments joined. It handles
+// any control frames before and between them.
 func (c *conn) readMessage() ([]byte, error) {
 	var msg []byte
 	state := ws.StateServerSide
@@ -139,7 +136,7 @@ func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
 	return msg, nil
 }
 
-// control answers a ping, notes a pong, and ends reading at a close frame.
+// control handles a control frame: it answers a ping, and returns errClosed for a close.
 func (c *conn) control(h ws.Header) error {
 	var buf [ws.MaxControlFramePayloadSize]byte
 	payload := buf[:h.Length]

@@ -31,22 +31,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
-// Engine runs statements and live queries. core/engine.Engine is one.
+// Engine runs statements and live queries. core/engine.Engine implements it.
 type Engine interface {
-	// Execute runs the statements of req and gives each result to sink.
+	// Execute runs the statements of req and passes each result to sink.
 	Execute(ctx context.Context, id session.Identity, req engine.Request, sink engine.Sink) error
-	// NewSession returns what keeps a transaction open between queries.
+	// NewSession returns a session, which keeps a transaction open between queries.
 	NewSession() *engine.Session
 	// Subscribe opens a live query.
 	Subscribe(ctx context.Context, id session.Identity, sub engine.Subscription) (
 		*live.Subscription, error)
 }
 
-// Options configure a Server. Engine and Callers are required; 0 means the
-// default elsewhere.
+// Options configure a Server. Engine and Callers are required. A zero limit or
+// duration selects the default in its comment.
 type Options struct {
 	Engine  Engine
-	Topics  topics.Topics // nil for none
+	Topics  topics.Topics // serves subscriptions with CONSUME; nil disables them
 	Callers *caller.Resolver
 	Logger  *slog.Logger // nil discards
 	// Connections limits the sockets of each user; nil for no limit.
@@ -54,20 +54,20 @@ type Options struct {
 	// Scheduler makes users take turns at decoding large messages. It may be nil.
 	Scheduler *fair.Scheduler
 
-	// PublicClients has who logs in by headers be told as the clients of the public
-	// KalamDB expect it, unless an authenticate message asks for something else.
+	// PublicClients makes connections that log in during the upgrade use the dialect
+	// of the public KalamDB's clients, until an authenticate message changes it.
 	PublicClients bool
 
-	IncludeTook            bool           // answers to queries carry their time
-	MaxMessageBytes        int            // of a message from the client; 1 MiB
-	MaxResultBytes         int            // of the results of a query; 64 MiB
-	MaxOutboxBytes         int            // that wait for one connection; 4 MiB
-	Total                  *live.Budget   // of what waits for all; nil for no limit
-	Memory                 *memory.Budget // charged for large messages and answers; nil for none
-	SubscriptionsPerSocket int            // 1000
-	WriteTimeout           time.Duration  // without a byte taken; 10 s
-	PingInterval           time.Duration  // 30 s
-	AuthTimeout            time.Duration  // until the first credentials; 10 s
+	IncludeTook            bool           // query results include their duration
+	MaxMessageBytes        int            // per message from a client; 1 MiB
+	MaxResultBytes         int            // per query's results; 64 MiB
+	MaxOutboxBytes         int            // queued for one connection; 4 MiB
+	Total                  *live.Budget   // bytes queued for all connections; nil for no limit
+	Memory                 *memory.Budget // charged for large messages and results; may be nil
+	SubscriptionsPerSocket int            // limit on open subscriptions; 1000
+	WriteTimeout           time.Duration  // how long a write may make no progress; 10 s
+	PingInterval           time.Duration  // time between pings; 30 s
+	AuthTimeout            time.Duration  // time allowed for the first login; 10 s
 }
 
 func (o Options) withDefaults() Options {
@@ -98,13 +98,13 @@ func (o Options) withDefaults() Options {
 // for concurrent use.
 type Server struct {
 	opts    Options
-	ctx     context.Context // of everything that connections do
+	ctx     context.Context // parent of all connections' contexts
 	cancel  context.CancelFunc
 	numbers atomic.Int64
-	stopped chan struct{}  // closed by shut: ends the keeper
-	wg      sync.WaitGroup // the keeper and the readers
+	stopped chan struct{}  // closed by stopAccepting; ends the monitor
+	wg      sync.WaitGroup // the monitor and the readers
 	writers writeQueue
-	// retrying counts the connections that retry a statement of on_disconnect.
+	// retrying counts the connections that are running an on_disconnect statement.
 	retrying atomic.Int64
 
 	mu     sync.Mutex
@@ -112,8 +112,8 @@ type Server struct {
 	closed bool
 }
 
-// New returns a Server and starts its keeper. Close must be called. The end of
-// ctx cancels whatever connections do.
+// New returns a Server, which the caller must close. When ctx ends, the work of all
+// connections is cancelled.
 func New(ctx context.Context, opts Options) *Server {
 	s := &Server{opts: opts.withDefaults(), conns: make(map[*conn]struct{})}
 	s.stopped = make(chan struct{})
@@ -122,15 +122,14 @@ func New(ctx context.Context, opts Options) *Server {
 	return s
 }
 
-// Close asks every client to connect again later and waits until the
-// connections have ended. When ctx ends first, those that are left are cut,
-// and their number is returned.
+// Close asks every client to reconnect later, and waits for the connections to end.
+// If ctx ends first, it aborts the rest and returns their number.
 func (s *Server) Close(ctx context.Context) (cut int) {
 	for _, c := range s.stopAccepting() {
 		c.close(fault.New(fault.ShuttingDown, "the server is shutting down; reconnect"))
 	}
 	drained := make(chan struct{})
-	go func() { // ends with the readers, which are waited for below
+	go func() { // Close waits for drained on both paths below
 		defer close(drained)
 		s.wg.Wait()
 		s.writers.wait()
@@ -145,7 +144,7 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	return cut
 }
 
-// shut refuses further connections and stops the keeper.
+// stopAccepting refuses new connections, stops the monitor and returns the open ones.
 func (s *Server) stopAccepting() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,17 +180,16 @@ func (s *Server) Connections() int {
 	return len(s.conns)
 }
 
-// ServeHTTP upgrades the request. Credentials that stand in its headers are
-// checked first, so that a client that sent bad ones gets a plain answer;
-// those of the sub-protocol are answered on the socket, since browsers do not
-// show their pages why an upgrade was refused.
+// ServeHTTP upgrades the request. Bad credentials in headers get an HTTP error. A
+// bad token in the subprotocol is reported on the socket instead, because browsers
+// don't show a page why an upgrade was refused.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id, login, err := s.admit(r)
 	if err != nil {
 		s.refuse(w, r, err)
 		return
 	}
-	// The headers that are set by now name the request and its trace.
+	// The response headers already hold the request id and the trace.
 	up := ws.HTTPUpgrader{Timeout: s.opts.WriteTimeout, Protocol: isOurs, Header: w.Header()}
 	netConn, rw, shake, err := up.Upgrade(r, w)
 	if err != nil {
@@ -206,7 +204,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"peer", r.RemoteAddr, "error", err)
 	}
 	c := newConn(s, netConn, leftover(rw.Reader))
-	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // in use until it is closed
+	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // counts as in use until the socket closes
 	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
 	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
@@ -230,8 +228,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.start(c)
 }
 
-// admit checks what can be checked before the upgrade. login is whether the
-// headers say who is asking.
+// admit runs the checks that precede the upgrade. login reports that the headers
+// had valid credentials, which belong to id.
 func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err error) {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return id, false, errUpgrade
@@ -256,7 +254,7 @@ func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err er
 	return id, err == nil, err
 }
 
-// cutOff is engine.Engine.CutOff, if the engine has that method.
+// cutOff returns an error if the engine reports that its node has lost the cluster.
 func (s *Server) cutOff() error {
 	if node, ok := s.opts.Engine.(interface{ CutOff() error }); ok {
 		return node.CutOff()
@@ -292,7 +290,7 @@ func offersToken(r *http.Request) bool {
 	return false
 }
 
-// leftover returns what the client sent right behind its request.
+// leftover returns the bytes that the client sent right after its upgrade request.
 func leftover(r *bufio.Reader) []byte {
 	n := r.Buffered()
 	if n == 0 {
@@ -303,8 +301,8 @@ func leftover(r *bufio.Reader) []byte {
 	return b[:n]
 }
 
-// Revoke ends the connections of a user, and those that act for the user,
-// within a second: what they were told is void. They do nothing from now on.
+// Revoke rechecks the connections of u, and those that act for u. Any whose credentials
+// are no longer valid stop accepting requests, and close within a second.
 func (s *Server) Revoke(u ident.UserID) {
 	s.mu.Lock()
 	conns := s.listLocked()
@@ -314,7 +312,7 @@ func (s *Server) Revoke(u ident.UserID) {
 	}
 }
 
-// start serves c until it ends.
+// start registers c and starts its reader.
 func (s *Server) start(c *conn) {
 	s.mu.Lock()
 	if s.closed {
@@ -328,15 +326,13 @@ func (s *Server) start(c *conn) {
 	c.recheckIdentity()
 }
 
-// forget takes a connection that has ended out of the list.
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
 }
 
-// newReader returns a small reader of what is left over and then of the
-// connection.
+// newReader returns a small buffered reader of leftover, followed by c.
 func newReader(c net.Conn, leftover []byte) *bufio.Reader {
 	if len(leftover) == 0 {
 		return bufio.NewReaderSize(c, readBuffer)
@@ -344,7 +340,7 @@ func newReader(c net.Conn, leftover []byte) *bufio.Reader {
 	return bufio.NewReaderSize(&prefixed{leftover, c}, readBuffer)
 }
 
-// readBuffer is what an idle connection keeps for reading, in bytes.
+// readBuffer is the size of the buffer that even an idle connection keeps, in bytes.
 const readBuffer = 256
 
 // prefixed reads a prefix and then the connection.

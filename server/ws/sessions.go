@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 
-// Sessions returns who is connected and has signed in.
+// Sessions lists the connections that are logged in.
 func (s *Server) Sessions() (all []activity.Session) {
 	s.mu.Lock()
 	conns := s.listLocked()

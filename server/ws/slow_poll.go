@@ -8,30 +8,31 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// A poll may compute a result for seconds. Most take microseconds, and a goroutine for each would
-// slow down the delivery of changes. So the writer polls by itself, and is replaced if other
-// messages have had to wait for one poll. It then finishes just that poll, and leaves the result
-// for its successor. A subscription has at most one such goroutine.
-
-// pollPatience is how long other messages wait for a poll, at least; at most it is twice that.
+// pollPatience is how long other messages wait for one poll: one to two times this.
 const pollPatience = 10 * time.Millisecond
 
-// slowPolls is the state for that. conn.mu guards it.
+// slowPolls keeps a slow poll from blocking a connection. conn.mu guards it.
+//
+// Most polls take microseconds, so the writer runs them itself; a goroutine for
+// each would slow down delivery. But one may compute for seconds. If other messages
+// wait meanwhile, a new writer takes over and the poll is "detached": the old
+// writer only finishes it, and leaves the result in sub.polled. A subscription has
+// at most one detached poll.
 type slowPolls struct {
-	current  *sub        // that the writer is polling, or nil
-	pending  []byte      // the writer's unwritten messages
-	number   uint64      // of the last poll
+	current  *sub        // the subscription that the writer is polling, or nil
+	pending  []byte      // the writer's unwritten frames, for its successor
+	number   uint64      // counts polls, to identify the current one
 	timer    *time.Timer // set while checkPoll is still to be called
-	detached int         // polls whose writers were replaced
-	// memory has the accounts of the large results that such polls have left.
+	detached int         // number of detached polls that are running
+	// memory is charged for large results of detached polls, until they are sent.
 	memory map[*sub]*memory.Account
 }
 
 // errDetached ends a writer that was replaced.
 var errDetached = errors.New("ws: another writer has taken over")
 
-// pollOrDetach returns the next messages of a subscription, or errDetached. There are none if the
-// connection has ended.
+// pollOrDetach returns a subscription's next messages, or errDetached if this writer
+// was replaced meanwhile. It returns no messages once the connection has ended.
 func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	msgs []live.Message, more bool, err error,
 ) {
@@ -47,7 +48,7 @@ func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	c.mu.Unlock()
 
 	if msgs, more, err = source.Poll(c.ctx, maxPollMessages); err != nil {
-		msgs, more = nil, false // the reader takes the connection down
+		msgs, more = nil, false // c.ctx has ended; the reader tears the connection down
 	}
 
 	c.mu.Lock()
@@ -103,7 +104,7 @@ func (c *conn) watchPollLocked() {
 	p.timer = time.AfterFunc(pollPatience, func() { c.checkPoll(number) })
 }
 
-// stopTimer is called when the writer ends, so that the timer does not wake the process in vain.
+// stopTimer cancels checkPoll when the writer exits, to avoid a useless wakeup.
 func (p *slowPolls) stopTimer() {
 	if p.timer != nil && p.timer.Stop() {
 		p.timer = nil

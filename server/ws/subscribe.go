@@ -54,16 +54,16 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 	})
 }
 
-// actingFor returns a live query as a user's. The user is named in SQL, so that a node
-// of any release knows for whom it reads.
+// actingFor wraps sql in EXECUTE AS USER if user is set. Naming the user in the SQL
+// works with nodes of every release.
 func actingFor(user *string, sql string) string {
 	if user == nil {
 		return sql
 	}
-	return "EXECUTE AS USER " + dialect.QuoteString(*user) + " (" + sql + "\n)" // behind a comment
+	return "EXECUTE AS USER " + dialect.QuoteString(*user) + " (" + sql + "\n)" // \n ends a comment
 }
 
-// follow opens a live query, which goes on by itself until it is closed or can't.
+// openLive opens a live query, which the engine reopens after moves and schema changes.
 func (c *conn) openLive(
 	who session.Identity, s *sub, params []any, spec engine.Subscription,
 ) (err error) {
@@ -95,7 +95,7 @@ func (c *conn) openLive(
 	return nil
 }
 
-// adopt has the client be told of a live query that was opened. What nobody wants any more ends.
+// activate starts delivery from source, or closes it if s was dropped meanwhile.
 func (c *conn) activate(s *sub, source *live.Subscription) {
 	c.mu.Lock()
 	wanted, revoked := c.subs[s.id] == s && c.openLocked(), c.revoked
@@ -107,12 +107,12 @@ func (c *conn) activate(s *sub, source *live.Subscription) {
 	switch {
 	case !wanted:
 		source.Close(live.Unsubscribed)
-	case revoked: // while it was opened
+	case revoked: // revoke missed it, because s.live was still nil
 		source.Close(live.Revoked)
 	}
 }
 
-// reserve takes the id of a subscription that is about to be opened.
+// reserve claims the id of a subscription that is about to be opened.
 func (c *conn) reserve(s *sub) error {
 	if len(s.id) > maxIDBytes {
 		s.id = ""
@@ -146,7 +146,7 @@ func options(o wire.SubscriptionOptions) live.SubscribeOptions {
 	if o.BatchSize != nil {
 		opts.BatchSize = *o.BatchSize
 		if opts.BatchSize == 0 {
-			opts.BatchSize = -1 // 0 means the default there
+			opts.BatchSize = -1 // to get an error; package live treats 0 as the default
 		}
 	}
 	if o.From != nil {

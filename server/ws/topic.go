@@ -24,33 +24,31 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// consumer has the messages of a topic told as the new rows of a live query, whose SQL is
-// CONSUME. It is a live.Follower.
+// consumer serves a subscription whose SQL is CONSUME, by presenting a topic's messages
+// as inserted rows. It has a goroutine per partition, which Close waits for.
 //
-// With a group the next messages of a partition come once those before are acknowledged, which the
-// client does by a query, or once their time is over. So nobody gets more than they work off.
-//
-// It has a goroutine for each partition, which Close waits for.
+// With a consumer group, a partition delivers more only after the client has
+// acknowledged the previous messages with a query, or they have timed out.
 type consumer struct {
 	source      topics.Topics
-	checkAccess func() error // refuses a client that may no longer consume
-	notify      func()       // that there is something to tell
+	checkAccess func() error // fails if the client may no longer consume
+	notify      func()       // signals that Poll has messages
 	logger      *slog.Logger
 	cancel      context.CancelFunc
-	snapshotSeq clock.Seq // of the snapshot
+	snapshotSeq clock.Seq // the cursor of the empty snapshot
 	wg          sync.WaitGroup
 
 	mu           sync.Mutex
-	snapshotSent bool           // the snapshot, which is empty
-	ended        bool           // news has had its last message
-	queue        []live.Message // one answer of each partition at most
-	drained      chan struct{}  // closed when news are taken
-	lastSeq      clock.Seq      // each row gets a later one, since clients pass over what is not
+	snapshotSent bool           // Poll has returned the Ack and the empty snapshot
+	ended        bool           // the Ended message has been queued
+	queue        []live.Message // at most one batch per partition
+	drained      chan struct{}  // closed and replaced when Poll empties queue
+	lastSeq      clock.Seq      // increases with each row, or clients would skip it
 }
 
 var _ live.Follower = (*consumer)(nil)
 
-// consumes returns the statement when a subscription is to a topic, nil for a live query.
+// parseConsume returns the parsed statement if sql is a CONSUME, and otherwise nil.
 func parseConsume(sql string, params []any) (*ast.Consume, error) {
 	first := strings.TrimSpace(sql)
 	if end := strings.IndexFunc(first, unicode.IsSpace); end >= 0 {
@@ -123,14 +121,14 @@ func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 	return nil
 }
 
-// topicPart is what a subscription takes from one partition.
+// topicPart is a subscription's read position in one partition.
 type topicPart struct {
 	ast.Consume
-	first []topics.Message // that were taken already
+	first []topics.Message // messages that were read while resolving LATEST
 }
 
-// beginTopic returns the partitions of a subscription. It fixes what LATEST stands for before the
-// client is told that it is subscribed, so that nothing written after that is missed.
+// startPartitions returns a subscription's start positions. It resolves LATEST
+// before the subscription is acknowledged, so that no later message is missed.
 func startPartitions(ctx context.Context, source topics.Topics, n *ast.Consume, count int) (
 	[]topicPart, error,
 ) {
@@ -154,11 +152,11 @@ func startPartitions(ctx context.Context, source topics.Topics, n *ast.Consume, 
 }
 
 const (
-	pushWait  = 20 * time.Second // of one request for messages
-	pushPause = time.Second      // after an error that may pass
+	pushWait  = 20 * time.Second // how long one Consume waits for messages
+	pushPause = time.Second      // the pause after a retryable error
 )
 
-// follow takes the messages of a partition.
+// readPartition queues a partition's messages until ctx ends.
 func (f *consumer) readPartition(ctx context.Context, p topicPart) {
 	f.enqueue(ctx, p.first)
 	p.first, p.Wait = nil, pushWait
@@ -183,7 +181,7 @@ func (f *consumer) readPartition(ctx context.Context, p topicPart) {
 	}
 }
 
-// tell hands messages to Poll as changes of a live query, and waits until they are taken.
+// enqueue queues messages as changes, and blocks until Poll has emptied the queue.
 func (f *consumer) enqueue(ctx context.Context, list []topics.Message) {
 	if len(list) == 0 {
 		return
@@ -193,7 +191,7 @@ func (f *consumer) enqueue(ctx context.Context, list []topics.Message) {
 		return
 	}
 	f.mu.Lock()
-	// They get their seqs and their places in one step, or two partitions could mix them up.
+	// Assign seqs and append under one lock, so that the queue stays in seq order.
 	for i := 0; i < len(list) && !f.ended; i++ {
 		f.lastSeq = max(f.lastSeq+1, clock.SeqAt(time.Now()))
 		f.queue = append(f.queue, live.Changed{Event: &live.Event{
@@ -210,8 +208,8 @@ func (f *consumer) enqueue(ctx context.Context, list []topics.Message) {
 	}
 }
 
-// end stops all partitions and queues the last message, unless there is one. Only after a failure
-// is the client still sent what was waiting.
+// end stops all partitions and queues last, unless the consumer has already ended.
+// Queued messages are dropped, except after a failure.
 func (f *consumer) end(last live.Ended) {
 	f.cancel()
 	f.mu.Lock()
@@ -228,7 +226,6 @@ func (f *consumer) end(last live.Ended) {
 	}
 }
 
-// Poll implements live.Follower.
 func (f *consumer) Poll(ctx context.Context, most int) (msgs []live.Message, more bool, err error) {
 	if ctx.Err() != nil {
 		return nil, false, fault.From(ctx.Err())
@@ -251,35 +248,29 @@ func (f *consumer) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 	return msgs, len(f.queue) > 0, nil
 }
 
-// Close implements live.Follower.
 func (f *consumer) Close(why live.EndReason) {
 	f.end(live.Ended{Reason: why})
 	f.wg.Wait()
 }
 
-// Progress implements live.Follower, as the others do for what a topic does not have.
+// The remaining methods of live.Follower mostly do nothing: a subscription to a
+// topic has no snapshot, shard or cursor, and is not listed as a live query.
+
 func (f *consumer) Progress() (live.Progress, bool) { return live.Progress{}, false }
 
-// NextBatch has nothing to go on with.
 func (f *consumer) NextBatch() {}
 
-// LoadOlder refuses.
 func (f *consumer) LoadOlder(int) error {
 	return fault.New(fault.Unsupported,
 		"load_older is not supported for topics; use CONSUME with FROM and an offset")
 }
 
-// ID returns none: live queries are listed, subscriptions to topics are not.
 func (f *consumer) ID() ident.LiveID { return "" }
 
-// Shard returns none.
 func (f *consumer) Shard() ident.ShardID { return 0 }
 
-// Info returns nothing.
 func (f *consumer) Info() live.Info { return live.Info{} }
 
-// Known returns nothing: a group knows how far it has come.
 func (f *consumer) Known() live.Known { return live.Known{} }
 
-// Columns returns those of messages.
 func (f *consumer) Columns() []result.Column { return topics.Columns() }

@@ -14,15 +14,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// Sizes of writing, in bytes and messages, and how long one subscription's news
-// may wait for those of another.
 const (
-	writePiece      = 64 << 10 // that must be taken within the write timeout
-	maxPooled       = 16 << 10 // of a buffer that is kept
-	maxPollMessages = 32       // messages of one subscription before the next one's turn
-	coalesceBytes   = 8 << 10  // of what subscriptions tell that is written together
-	coalesceTime    = time.Millisecond
-	sharedBody      = coalesceBytes // of a change that is written from where all have it
+	writePiece      = 64 << 10         // bytes per write, each with its own timeout
+	maxPooled       = 16 << 10         // capacity of the largest buffer that is pooled
+	maxPollMessages = 32               // messages of one subscription before the next one's turn
+	coalesceBytes   = 8 << 10          // bytes of small messages that are collected for one write
+	coalesceTime    = time.Millisecond // how long they may be collected
+	sharedBody      = coalesceBytes    // changes of this size are written without a copy
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -54,8 +52,7 @@ func appendHeader(dst []byte, op ws.OpCode, length int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, len64), uint64(length))
 }
 
-// frameEnd returns where the frame ends that byte n of frames is in or at the
-// start of: n itself between two frames.
+// frameEnd returns the first frame boundary in frames at or after offset n.
 func frameEnd(frames []byte, n int) int {
 	end := 0
 	for end < n {
@@ -71,27 +68,26 @@ func frameEnd(frames []byte, n int) int {
 	return end
 }
 
-// job is the next thing that the writer does; one field is set.
+// job is the writer's next task: write frames, poll a subscription, or send cursors.
 type job struct {
-	frames   []byte            // to write
-	memory   []*memory.Account // of frames
+	frames   []byte
+	memory   []*memory.Account // charged for frames
 	poll     *sub
-	source   *live.Subscription // poll's
+	source   *live.Subscription // the value of poll.live when the job was made
 	progress []openSub
-	last     bool // frames are the farewell
+	last     bool // frames is the close frame
 }
 
-// followed is a subscription as it is open when a job is made.
+// openSub is a copy of a sub's fields, for use without conn.mu.
 type openSub struct {
 	id      string
 	dialect liveDialect
 	source  *live.Subscription
 }
 
-// write does what there is to do and ends. What one subscription after the
-// other has to tell is written together: a socket with many of them, and a
-// client that opens many, would else cost a system call for each.
-// told is what they have told and an earlier writer has not written.
+// write is the writer: it runs jobs until none is left. It collects small messages
+// in pending, which starts with a replaced writer's frames, and writes them
+// together. Otherwise each subscription would cost a system call.
 func (c *conn) write(pending []byte) {
 	var began time.Time
 	for {
@@ -104,7 +100,7 @@ func (c *conn) write(pending []byte) {
 			pending = append(pending, j.frames...)
 			c.releaseOutbox(j)
 			putBuffer(j.frames)
-			ok = false // writing told completes the job
+			ok = false // writing pending completes the job
 		}
 		var err error
 		if j.poll == nil || len(pending) >= coalesceBytes ||
@@ -127,20 +123,20 @@ func (c *conn) write(pending []byte) {
 	}
 }
 
-// writeTold writes what subscriptions told, and returns what is left of it.
+// writePending writes the collected frames, and returns an empty buffer for more.
 func (c *conn) writePending(pending []byte) ([]byte, error) {
 	if len(pending) == 0 {
 		return pending, nil
 	}
 	err := c.writeCounted(pending)
-	if err == nil { // else it is still needed
+	if err == nil { // a slowError still refers to the buffer
 		putBuffer(pending)
 	}
 	return nil, err
 }
 
-// nextJob returns the next job. When there is none and the writer is done, it
-// counts as ended.
+// nextJob returns the next job, or false. If there is none and done is true, it
+// marks the writer as stopped, and the caller must exit.
 func (c *conn) nextJob(done bool) (job, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +156,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 			c.ready = nil
 		}
 		s.queued = false
-		if s.live == nil { // its client was told that it has ended
+		if s.live == nil { // its last message has been sent
 			return job{}, true
 		}
 		return job{poll: s, source: s.live}, true
@@ -182,8 +178,8 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	return job{}, false
 }
 
-// do does a job, unless writing has failed already. What a subscription tells is
-// appended to told.
+// runJob runs j, unless an earlier write has failed. A poll appends to pending, and
+// the result replaces it.
 func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.releaseOutbox(j)
@@ -195,7 +191,7 @@ func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 		return nil, c.writeFrames(j.frames)
 	case j.frames != nil:
 		err := c.writeFrames(j.frames)
-		if err == nil { // else they are still needed
+		if err == nil { // a slowError still refers to the frames
 			putBuffer(j.frames)
 		}
 		return nil, err
@@ -211,8 +207,8 @@ func (c *conn) releaseOutbox(j job) {
 	c.srv.opts.Total.Add(-len(j.frames))
 }
 
-// endWriting ends the writer after the farewell or an error. After a farewell
-// the reader goes on for a moment to see the client's close frame.
+// endWriting stops all writing, after the close frame or an error. After the close
+// frame, the reader has lingerTime to receive the client's.
 func (c *conn) endWriting(err error) {
 	var slow *slowError
 	switch {
@@ -231,14 +227,13 @@ func (c *conn) endWriting(err error) {
 	c.changed.Broadcast()
 }
 
-// slowError means that the socket took nothing for the write timeout. rest is
-// what is missing of the frame that was begun.
+// slowError means that the socket accepted no data for the write timeout. rest is
+// the unwritten remainder of the current frame.
 type slowError struct{ rest []byte }
 
-// Error implements error.
 func (e *slowError) Error() string { return "ws: the client is not reading" }
 
-// writeFrames writes complete frames.
+// writeFrames writes complete frames. On a timeout it returns a *slowError.
 func (c *conn) writeFrames(frames []byte) error {
 	at, err := c.writeBytes(frames)
 	if errors.Is(err, errSlow) {
@@ -247,7 +242,8 @@ func (c *conn) writeFrames(frames []byte) error {
 	return err
 }
 
-// writeChange writes frames, the last of which ends with body, the shared part of e.
+// writeChange writes frames, and then body, which completes the last frame. body is
+// e's encoding, which all subscribers share.
 func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 	total := c.srv.opts.Total
 	total.Add(len(frames))
@@ -269,17 +265,16 @@ func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 	return err
 }
 
-// errSlow means that the socket took nothing for the write timeout.
+// errSlow means that the socket accepted no data for the write timeout.
 var errSlow = errors.New("ws: write timed out")
 
 func (c *conn) limitWrite() error {
 	return c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout))
 }
 
-// writeBytes writes a piece at a time, each within the write timeout, and
-// returns how much was written.
+// writeBytes writes frames in pieces, and returns the number of bytes written.
 func (c *conn) writeBytes(frames []byte) (at int, err error) {
-	for late := false; late || at < len(frames); { // late: TLS has taken what is not sent yet
+	for late := false; late || at < len(frames); { // after a timeout, TLS may hold unsent data
 		end := min(at+writePiece, len(frames))
 		if err := c.limitWrite(); err != nil {
 			return at, err
@@ -292,7 +287,7 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 		switch {
 		case late && n == 0:
 			return at, errSlow
-		case late: // slow, but it takes something
+		case late: // the client is slow, but still reading
 		case err != nil:
 			return at, err
 		}
@@ -300,12 +295,11 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 	return at, nil
 }
 
-// goodbyeTime bounds how long a client that did not read may take to do so
-// after all.
+// slowCloseTimeout bounds how long closeSlowClient waits for the client to read.
 const slowCloseTimeout = 10 * time.Second
 
-// dismiss gives a client that did not read a last while to take the rest of its
-// frame and to learn why it is cut off.
+// closeSlowClient makes one last attempt to send the rest of the current frame, a
+// SLOW_CONSUMER error and the close frame.
 func (c *conn) closeSlowClient(rest []byte) {
 	err := fault.New(fault.SlowConsumer, "the client is reading too slowly; resume from the cursor")
 	c.srv.opts.Logger.Info("closed a websocket whose client was reading too slowly",
@@ -328,7 +322,7 @@ func (c *conn) closeSlowClient(rest []byte) {
 	c.abort()
 }
 
-// poll appends what a subscription has to tell to buf, up to pollMost messages.
+// poll appends the frames for up to maxPollMessages messages of s to buf.
 func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, error) {
 	msgs, more, err := c.pollOrDetach(buf, s, source)
 	if err != nil || len(msgs) == 0 && !more {
@@ -369,8 +363,8 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 	return buf, nil
 }
 
-// tell appends a message to buf, and writes buf when it is long or what all
-// have of a change is.
+// appendMessage appends m's frames to buf. It writes buf at once if that has become
+// large, or if m is a large change, whose shared encoding is not copied.
 func (c *conn) appendMessage(
 	buf []byte, s *sub, source *live.Subscription, m live.Message,
 ) ([]byte, error) {
@@ -393,18 +387,17 @@ func (c *conn) appendMessage(
 	if len(buf) < writePiece {
 		return buf, nil
 	}
-	return getBuffer(), c.writeCounted(buf) // a large buffer is not kept
+	return getBuffer(), c.writeCounted(buf) // a large buffer is not reused
 }
 
-// writeCounted writes frames that are part of what waits for all connections
-// until they are taken.
+// writeCounted writes frames, and counts them in Options.Total meanwhile.
 func (c *conn) writeCounted(frames []byte) error {
 	c.srv.opts.Total.Add(len(frames))
 	defer c.srv.opts.Total.Add(-len(frames))
 	return c.writeFrames(frames)
 }
 
-// tellProgress moves the cursors of subscriptions that have nothing to tell.
+// writeProgress sends newer cursors to idle subscriptions.
 func (c *conn) writeProgress(subs []openSub) error {
 	buf := getBuffer()
 	defer func() { putBuffer(buf) }()
@@ -418,7 +411,7 @@ func (c *conn) writeProgress(subs []openSub) error {
 	return c.writeFrames(buf)
 }
 
-// abandon ends a subscription whose client was told that it has ended.
+// abandon closes a subscription whose Ended message has been encoded.
 func (c *conn) abandon(s *sub, source *live.Subscription) {
 	c.freeID(s)
 	c.mu.Lock()
@@ -429,7 +422,7 @@ func (c *conn) abandon(s *sub, source *live.Subscription) {
 	source.Close(live.Unsubscribed)
 }
 
-// forget frees the id of a subscription that has ended.
+// freeID lets the client reuse the id of a subscription that has ended.
 func (c *conn) freeID(s *sub) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

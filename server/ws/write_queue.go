@@ -13,23 +13,23 @@ import (
 // commit path, would grow a new stack, and would often write before the commit has woken the
 // connection's other subscriptions. A fixed pool would stall behind slow clients and slow polls.
 //
-// So a burst of writers, which lasts until the queue is empty, starts one goroutine per processor.
-// More would only wait for each other, as for a result that their subscribers share. While writers
-// are left, each stallInterval allows one more goroutine, or doubles their number if no writer has
-// started in that time.
+// So a burst of writers, which lasts until the queue is empty, starts one goroutine
+// per processor; more would only wait for each other. While writers remain queued,
+// each stallInterval allows one more goroutine, or doubles their number if no
+// writer has started in that time.
 //
-// Invariant: while a writer waits, a spare goroutine is runnable that has taken none yet, or the
-// timer is set. So n blocked writers delay the others by about 2 * log2(n) intervals. Goroutines
-// end when the queue is empty. It holds at most one writer per connection, and conn.finish waits
-// for that.
+// Invariant: while a writer waits, either a spare goroutine (one that has not taken
+// a writer yet) is runnable, or the timer is set. So n blocked writers delay the
+// others by about 2 * log2(n) intervals. Goroutines exit when the queue is empty.
+// It holds at most one writer per connection, which conn.finish waits for.
 type writeQueue struct {
 	mu      sync.Mutex
 	waiting []func()
 	spare   bool
-	running int       // goroutines
-	ended   sync.Cond // a goroutine has ended
+	running int       // number of goroutines
+	ended   sync.Cond // signalled when a goroutine exits
 
-	started    int         // goroutines of this burst, less those that checkStall has allowed
+	started    int         // goroutines started in this burst; checkStall lowers it
 	timer      *time.Timer // set while checkStall is still to be called
 	progressed bool        // a writer has started since the timer was set
 }
@@ -61,7 +61,7 @@ func (q *writeQueue) ensureSpareLocked() {
 	}
 }
 
-// checkStall allows more goroutines, since the present ones may be blocked.
+// checkStall allows more goroutines, since the running ones may be blocked.
 func (q *writeQueue) checkStall() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
