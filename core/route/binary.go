@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
+	"github.com/kalamdb/kalamdb-go/live"
 )
 
 // This file has the binary encoding of requests, results and live query messages. Each
@@ -131,7 +132,7 @@ func (t *messageHeader) fields(c *fields.Codec) {
 		fields.List(c, &t.OldColumns, columnFields)
 		fields.Int(c, &t.Old)
 		fields.Int(c, &t.Position)
-		fields.Optional(c, &t.Append, (*appended).fields)
+		fields.Optional(c, &t.Append, appendFields)
 		if t.Kind == kindChange {
 			return
 		}
@@ -152,7 +153,7 @@ func (t *messageHeader) fields(c *fields.Codec) {
 	})
 }
 
-func (a *appended) fields(c *fields.Codec) {
+func appendFields(a *live.Append, c *fields.Codec) {
 	fields.String(c, &a.Column)
 	fields.Int(c, &a.Offset)
 	fields.String(c, &a.Text)

@@ -122,35 +122,6 @@ func (r *Router) callSubscribe(
 	return err
 }
 
-// deliver passes a step's messages to l. of creates the More for Listener.Opened.
-func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
-	var msgs []live.Message
-	add := func(m live.Message) { msgs = append(msgs, m) }
-	err := h.read(s, add, func(t *messageHeader) error {
-		switch t.Kind {
-		case kindOpened:
-			info := live.Info{ID: t.ID, User: t.User, Table: t.Table, Created: t.Created}
-			l.Opened(info, t.Shard, of(t.ID))
-		case kindAsk:
-			l.Asked()
-		default:
-			m, err := h.message(t)
-			if err != nil {
-				return err
-			}
-			if _, toStream := l.(*stream); toStream && t.Kind == kindBatch {
-				m = batchWithColumns{m.(live.Batch), h.columns}
-			}
-			add(m)
-		}
-		return nil
-	})
-	if err == nil && len(msgs) > 0 {
-		l.Told(len(s.Data)+len(msgs)*messageOverhead, msgs...)
-	}
-	return err
-}
-
 // messageOverhead is the bytes charged per queued message, on top of its encoding.
 const messageOverhead = 64
 

@@ -66,7 +66,7 @@ type messageHeader struct {
 	Old        int // number of old rows
 	Ordered    bool
 	Position   int
-	Append     *appended
+	Append     *live.Append
 	Commit     bool
 	Step       bool
 
@@ -78,13 +78,6 @@ type messageHeader struct {
 	Regrouped bool
 	Reason    string      // for kindChange, kindResync and kindEnded
 	Error     *wire.Error // for kindEnded
-}
-
-// appended is the wire form of a live.Append.
-type appended struct {
-	Column string
-	Offset int
-	Text   string
 }
 
 // messageEncoder encodes a live query's messages, and sends them to another node.
@@ -155,11 +148,8 @@ func (t *messageEncoder) add(m live.Message, columns []result.Column) {
 		rows = m.Rows
 	case live.Changed:
 		s = messageHeader{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
-			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old)}
-		if m.Append != nil {
-			a := appended(*m.Append)
-			s.Append = &a
-		}
+			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old),
+			Append: m.Append}
 		if rows, old = m.Rows, m.Old; len(rows) > 0 {
 			t.describe(&s, m.Columns)
 		}
@@ -196,65 +186,74 @@ type messageDecoder struct {
 	data    *serde.Values
 }
 
-// read decodes a step's messages in order. It passes changes to change, and the
-// headers of other messages to other, which must call h.message for their rows.
-func (h *messageDecoder) read(
-	s *remote.Step, change func(live.Message), other func(*messageHeader) error,
-) error {
+// deliver passes a step's messages to l. of creates the More for Listener.Opened.
+func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
+	var msgs []live.Message
 	for rest := s.Data; len(rest) > 0; {
 		var message []byte
 		var err error
 		r := fields.Reader(rest)
 		fields.Bytes(r, &message)
 		if rest, err = r.Result(); err == nil {
-			err = h.readBinary(message, change, other)
+			msgs, err = h.decode(msgs, message, l, of)
 		}
 		if err != nil {
 			return fmt.Errorf("decode a live query message: %w", err)
 		}
 	}
+	if len(msgs) > 0 {
+		l.Told(len(s.Data)+len(msgs)*messageOverhead, msgs...)
+	}
 	return nil
 }
 
-func (h *messageDecoder) readBinary(
-	message []byte, change func(live.Message), other func(*messageHeader) error,
-) error {
+// decode appends one message to msgs, or calls l if it is kindOpened or kindAsk.
+func (h *messageDecoder) decode(
+	msgs []live.Message, message []byte, l Listener, of func(ident.LiveID) More,
+) ([]live.Message, error) {
 	slot, before := h.shared.slot(message), h.state
 	if slot != nil {
 		if c := slot.Load(); c != nil && c.before == before && c.message == string(message) {
 			h.state, h.columns = c.after, c.columns
-			change(live.Changed{Event: c.event})
-			return nil
+			return append(msgs, live.Changed{Event: c.event}), nil
 		}
 	}
 	t, r := new(messageHeader), fields.Reader(message)
 	t.fields(r)
 	values, err := r.Result()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(t.Columns) > 0 {
 		w := fields.Writer(nil)
 		fields.List(w, &t.Columns, columnFields)
 		encoded, err := w.Result()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		h.state.columns, h.columns = unique.Make(string(encoded)), resultColumns(t.Columns)
-		t.Columns = nil
 	}
-	if h.data = serde.NewValues(values); t.Kind != kindChange {
-		return other(t)
+	switch t.Kind {
+	case kindOpened:
+		info := live.Info{ID: t.ID, User: t.User, Table: t.Table, Created: t.Created}
+		l.Opened(info, t.Shard, of(t.ID))
+		return msgs, nil
+	case kindAsk:
+		l.Asked()
+		return msgs, nil
 	}
+	h.data = serde.NewValues(values)
 	m, err := h.message(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if change(m); slot != nil {
+	if _, toStream := l.(*stream); toStream && t.Kind == kindBatch {
+		m = batchWithColumns{m.(live.Batch), h.columns}
+	} else if t.Kind == kindChange && slot != nil {
 		slot.Store(&sharedChange{message: string(message), before: before, after: h.state,
 			columns: h.columns, event: m.(live.Changed).Event})
 	}
-	return nil
+	return append(msgs, m), nil
 }
 
 var errUnknownKind = errors.New("unknown kind of live query message")
@@ -294,14 +293,10 @@ func (h *messageDecoder) message(s *messageHeader) (live.Message, error) {
 func (h *messageDecoder) change(s *messageHeader, rows [][]value.Value) (live.Message, error) {
 	e := &live.Event{
 		Type: s.Type, Reason: live.MatchReason(s.Reason), Rows: rows, Ordered: s.Ordered,
-		Position: s.Position, Seq: s.Seq, Commit: s.Commit,
+		Position: s.Position, Seq: s.Seq, Commit: s.Commit, Append: s.Append,
 	}
 	if len(rows) > 0 {
 		e.Columns = h.columns
-	}
-	if s.Append != nil {
-		a := live.Append(*s.Append)
-		e.Append = &a
 	}
 	if !s.Step {
 		e.OfRow()

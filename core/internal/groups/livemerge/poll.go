@@ -2,6 +2,7 @@ package livemerge
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -345,10 +346,7 @@ func (q *Query) nextBatch(read bool) live.Batch {
 // updateCursor returns the cursor after all merged messages, and stores it in q.known.
 func (q *Query) updateCursor() string {
 	q.mu.Lock()
-	parts := make([]*part, 0, len(q.parts))
-	for _, p := range q.parts {
-		parts = append(parts, p)
-	}
+	parts := slices.Collect(maps.Values(q.parts))
 	q.mu.Unlock()
 	var at mergedCursor
 	layout := q.env.Layout()
@@ -405,13 +403,10 @@ func (q *Query) Close(why live.EndReason) {
 	q.cancel()
 	q.memory.Close()
 	q.mu.Lock()
-	var open []*live.Subscription
-	for _, p := range q.parts {
-		open = append(open, p.source)
-	}
+	parts := slices.Collect(maps.Values(q.parts))
 	q.mu.Unlock()
-	for _, s := range open {
-		s.Close(why)
+	for _, p := range parts {
+		p.source.Close(why)
 	}
 }
 
