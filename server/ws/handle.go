@@ -188,11 +188,7 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 	case wire.MethodJWT:
 		return auth.Verify(c.ctx, m.Token)
 	case wire.MethodBasic:
-		user := m.Username
-		if user == "" {
-			user = m.User
-		}
-		return auth.Basic(c.ctx, user, m.Password)
+		return auth.Basic(c.ctx, cmp.Or(m.Username, m.User), m.Password)
 	}
 	return session.Identity{}, fault.New(fault.InvalidParameter,
 		"unknown authentication method; use %q or %q", wire.MethodJWT, wire.MethodBasic)

@@ -33,11 +33,8 @@ func (s *Server) monitor() {
 		case <-s.stopped:
 			return
 		case now := <-tick.C:
-			s.mu.Lock()
-			conns := s.listLocked()
-			s.mu.Unlock()
 			cutOff := s.cutOff()
-			for i, c := range conns {
+			for i, c := range s.listConns() {
 				if cutOff != nil && c.needsCluster() {
 					c.close(cutOff)
 				}

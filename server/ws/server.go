@@ -2,11 +2,15 @@ package ws
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/activity"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -71,27 +76,23 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	number := func(p *int, def int) {
-		if *p <= 0 {
-			*p = def
-		}
-	}
-	number(&o.MaxMessageBytes, 1<<20)
-	number(&o.MaxResultBytes, 64<<20)
-	number(&o.MaxOutboxBytes, 4<<20)
-	number(&o.SubscriptionsPerSocket, 1000)
-	span := func(p *time.Duration, def time.Duration) {
-		if *p <= 0 {
-			*p = def
-		}
-	}
-	span(&o.WriteTimeout, 10*time.Second)
-	span(&o.PingInterval, 30*time.Second)
-	span(&o.AuthTimeout, 10*time.Second)
+	setDefault(&o.MaxMessageBytes, 1<<20)
+	setDefault(&o.MaxResultBytes, 64<<20)
+	setDefault(&o.MaxOutboxBytes, 4<<20)
+	setDefault(&o.SubscriptionsPerSocket, 1000)
+	setDefault(&o.WriteTimeout, 10*time.Second)
+	setDefault(&o.PingInterval, 30*time.Second)
+	setDefault(&o.AuthTimeout, 10*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return o
+}
+
+func setDefault[T int | time.Duration](p *T, def T) {
+	if *p <= 0 {
+		*p = def
+	}
 }
 
 // Server upgrades requests and serves the connections until Close. It is safe
@@ -125,7 +126,8 @@ func New(ctx context.Context, opts Options) *Server {
 // Close asks every client to reconnect later, and waits for the connections to end.
 // If ctx ends first, it aborts the rest and returns their number.
 func (s *Server) Close(ctx context.Context) (cut int) {
-	for _, c := range s.stopAccepting() {
+	s.stopAccepting()
+	for _, c := range s.listConns() {
 		c.close(fault.New(fault.ShuttingDown, "the server is shutting down; reconnect"))
 	}
 	drained := make(chan struct{})
@@ -144,15 +146,14 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	return cut
 }
 
-// stopAccepting refuses new connections, stops the monitor and returns the open ones.
-func (s *Server) stopAccepting() []*conn {
+// stopAccepting refuses new connections, and stops the monitor.
+func (s *Server) stopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
 		s.closed = true
 		close(s.stopped)
 	}
-	return s.listLocked()
 }
 
 func (s *Server) abortAll() int {
@@ -165,12 +166,10 @@ func (s *Server) abortAll() int {
 	return len(s.conns)
 }
 
-func (s *Server) listLocked() []*conn {
-	list := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		list = append(list, c)
-	}
-	return list
+func (s *Server) listConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*conn, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
 // Connections returns the number of open connections.
@@ -178,6 +177,24 @@ func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
+}
+
+// Sessions lists the connections that are logged in.
+func (s *Server) Sessions() (all []activity.Session) {
+	for _, c := range s.listConns() {
+		c.mu.Lock()
+		id, known := c.id, c.loggedIn && !c.revoked && !c.socketClosed
+		c.mu.Unlock()
+		if !known {
+			continue
+		}
+		all = append(all, activity.Session{
+			ID: strconv.FormatInt(c.number, 10), User: id.Caller, Role: id.Role,
+			Remote: caller.Address(c.peer), Since: c.opened, Last: time.Unix(0, c.lastRead.Load()),
+			Requests: c.requests.Load(), Expires: id.ExpiresAt,
+		})
+	}
+	return all
 }
 
 // ServeHTTP upgrades the request. Bad credentials in headers get an HTTP error. A
@@ -292,22 +309,14 @@ func offersToken(r *http.Request) bool {
 
 // leftover returns the bytes that the client sent right after its upgrade request.
 func leftover(r *bufio.Reader) []byte {
-	n := r.Buffered()
-	if n == 0 {
-		return nil
-	}
-	b := make([]byte, n)
-	n, _ = r.Read(b) // reads the buffer only, which does not fail
-	return b[:n]
+	b, _ := r.Peek(r.Buffered()) // never fails for buffered bytes
+	return bytes.Clone(b)
 }
 
 // Revoke rechecks the connections of u, and those that act for u. Any whose credentials
 // are no longer valid stop accepting requests, and close within a second.
 func (s *Server) Revoke(u ident.UserID) {
-	s.mu.Lock()
-	conns := s.listLocked()
-	s.mu.Unlock()
-	for _, c := range conns {
+	for _, c := range s.listConns() {
 		c.revoke(u)
 	}
 }
@@ -337,26 +346,8 @@ func newReader(c net.Conn, leftover []byte) *bufio.Reader {
 	if len(leftover) == 0 {
 		return bufio.NewReaderSize(c, readBuffer)
 	}
-	return bufio.NewReaderSize(&prefixed{leftover, c}, readBuffer)
+	return bufio.NewReaderSize(io.MultiReader(bytes.NewReader(leftover), c), readBuffer)
 }
 
 // readBuffer is the size of the buffer that even an idle connection keeps, in bytes.
 const readBuffer = 256
-
-// prefixed reads a prefix and then the connection.
-type prefixed struct {
-	prefix []byte
-	net.Conn
-}
-
-// Read implements io.Reader.
-func (p *prefixed) Read(b []byte) (int, error) {
-	if len(p.prefix) == 0 {
-		return p.Conn.Read(b)
-	}
-	n := copy(b, p.prefix)
-	if p.prefix = p.prefix[n:]; len(p.prefix) == 0 {
-		p.prefix = nil
-	}
-	return n, nil
-}

@@ -74,15 +74,8 @@ type job struct {
 	memory   []*memory.Account // charged for frames
 	poll     *sub
 	source   *live.Subscription // the value of poll.live when the job was made
-	progress []openSub
+	progress map[*sub]*live.Subscription
 	last     bool // frames is the close frame
-}
-
-// openSub is a copy of a sub's fields, for use without conn.mu.
-type openSub struct {
-	id      string
-	dialect liveDialect
-	source  *live.Subscription
 }
 
 // write is the writer: it runs jobs until none is left. It collects small messages
@@ -162,10 +155,10 @@ func (c *conn) nextJob(done bool) (job, bool) {
 		return job{poll: s, source: s.live}, true
 	case c.progress:
 		c.progress = false
-		j := job{}
+		j := job{progress: make(map[*sub]*live.Subscription, len(c.subs))}
 		for _, s := range c.subs {
 			if s.live != nil && !s.detached && s.polled == nil {
-				j.progress = append(j.progress, openSub{s.id, s.dialect, s.live})
+				j.progress[s] = s.live
 			}
 		}
 		return j, true
@@ -268,15 +261,11 @@ func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 // errSlow means that the socket accepted no data for the write timeout.
 var errSlow = errors.New("ws: write timed out")
 
-func (c *conn) limitWrite() error {
-	return c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout))
-}
-
 // writeBytes writes frames in pieces, and returns the number of bytes written.
 func (c *conn) writeBytes(frames []byte) (at int, err error) {
 	for late := false; late || at < len(frames); { // after a timeout, TLS may hold unsent data
 		end := min(at+writePiece, len(frames))
-		if err := c.limitWrite(); err != nil {
+		if err := c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout)); err != nil {
 			return at, err
 		}
 		c.writeBegan.Store(time.Now().UnixNano())
@@ -398,11 +387,11 @@ func (c *conn) writeCounted(frames []byte) error {
 }
 
 // writeProgress sends newer cursors to idle subscriptions.
-func (c *conn) writeProgress(subs []openSub) error {
+func (c *conn) writeProgress(subs map[*sub]*live.Subscription) error {
 	buf := getBuffer()
 	defer func() { putBuffer(buf) }()
-	for _, s := range subs {
-		if p, ok := s.source.Progress(); ok {
+	for s, source := range subs {
+		if p, ok := source.Progress(); ok {
 			if m := s.dialect.translate(p); m != nil {
 				buf = s.dialect.appendLive(buf, s.id, nil, m)
 			}
