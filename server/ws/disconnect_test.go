@@ -159,3 +159,19 @@ func TestAuthenticate_OnDisconnect(t *testing.T) {
 		return strings.Contains(s.Log.String(), "on_disconnect was not run")
 	})
 }
+
+func TestAuthenticate_otherUserEndsRevokedSession(t *testing.T) {
+	t.Parallel()
+	s := withPresence(t)
+	c := alice(t, s)
+	c.ask("INSERT INTO chat.presence VALUES (1, 'a')", true)
+	c.subscribe("a", "SELECT * FROM chat.messages")
+	c.ready("a")
+	s.MustSQL(t, servertest.Root(), "ALTER USER 'alice' SET ROLE user")
+	c.expect(wire.TypeUnsubscribed) // the connection stays open for a moment
+	c.send(`{"type":"authenticate","method":"jwt","token":%q}`, servertest.Token("bob", 1e12))
+	f, _ := c.next() // a close frame, if the server was faster
+	if got := present(t, s); strings.Contains(string(f.Payload), "auth_success") && got != "[]" {
+		t.Errorf("bob's connection has alice's bound rows: %s", got)
+	}
+}

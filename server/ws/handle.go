@@ -149,8 +149,9 @@ func (c *conn) authenticate(msg []byte) error {
 		id, err = c.srv.opts.Callers.Auth.ActAs(c.ctx, id, string(before.As))
 	}
 	if err == nil {
-		if idErr == nil && (before.Caller != id.Caller || before.As != id.As) {
-			c.endSession(before)
+		// Another user must not inherit the session, even of a login that was revoked.
+		if last := c.lastIdentity(); last.Caller != "" && (last.Caller != id.Caller || last.As != id.As) {
+			c.endSession(last)
 		}
 		if m.OnDisconnect != nil {
 			err = c.setOnDisconnect(id, m.OnDisconnect)
