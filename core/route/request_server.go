@@ -224,7 +224,7 @@ func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
 }
 
 const (
-	// reservedSlots is the number of slots beyond Options.AtOnce for operators.
+	// reservedSlots is how many requests operators may run on top of Options.AtOnce.
 	reservedSlots = 16
 	// slotWait is how long a forwarded request waits for a slot. After that, its
 	// sender tries the other replicas, and then this node again.

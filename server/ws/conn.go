@@ -94,7 +94,7 @@ type conn struct {
 
 	finalFrame   []byte // the close frame, which is written last; nil while open
 	writesEnded  bool   // nothing can be written any more
-	socketClosed bool   // the socket is closed
+	socketClosed bool
 }
 
 // received is a message in the inbox.

@@ -72,9 +72,9 @@ func totalLength(statements []string) (n int) {
 	return n
 }
 
-// endSession runs the on_disconnect statements if who's login is still valid,
-// deletes the bound rows and rolls back an open transaction. It must not run
-// concurrently with a request.
+// endSession runs the on_disconnect statements if the login is still valid, deletes
+// the bound rows and rolls back an open transaction. It must not run concurrently
+// with a request.
 func (c *conn) endSession(who session.Identity) {
 	ctx, cancel := context.WithTimeout(c.srv.ctx, onDisconnectTime)
 	defer cancel()

@@ -42,7 +42,7 @@ type Engine interface {
 	Execute(ctx context.Context, id session.Identity, req engine.Request, sink engine.Sink) error
 	// NewSession returns a session, which keeps a transaction open between queries.
 	NewSession() *engine.Session
-	// Subscribe opens a live query.
+	// Subscribe opens a live query, which the caller polls and closes.
 	Subscribe(ctx context.Context, id session.Identity, sub engine.Subscription) (
 		*live.Subscription, error)
 }

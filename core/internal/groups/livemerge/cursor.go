@@ -36,7 +36,7 @@ const cursorVersion = 1
 
 func hashID(g ident.GroupID) uint64 {
 	h := fnv.New64a()
-	h.Write([]byte(g)) // never fails
+	h.Write([]byte(g)) // a hash's Write never fails
 	return h.Sum64()
 }
 

@@ -86,7 +86,7 @@ type Query struct {
 	window *readahead.Window // see withReadAhead
 	memory memory.Account    // charged for the rows that wait for a later Poll
 
-	reportedOmitted int  // the last value of omitted that was sent
+	reportedOmitted int  // the count of omitted groups that was last sent
 	cursorDue       bool // see needsCursor
 }
 
