@@ -6,13 +6,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
+	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// This file has the binary forms of requests, results and the messages of live queries. Hosted
-// sessions use JSON for the first two. The order of fields is part of the
-// format: add a new one at the end of its group, and to docs/format/route.md.
+// This file has the binary encoding of requests, results and live query messages. Each
+// function both writes and reads, depending on the Codec. The order of fields is part
+// of the format: add new ones at the end of their group, and to docs/format/route.md.
 
-func (a *asked) fields(c *fields.Codec) {
+func (a *requestArgs) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		identityFields(c, &a.Identity)
 		fields.Flags(c, &a.Retry, &a.JSONParams, &a.Batch, &a.Atomic, &a.OneRead, &a.DryRun)
@@ -56,7 +57,7 @@ func identityFields(c *fields.Codec, id *session.Identity) {
 	})
 }
 
-// timeField is empty for the zero time.
+// timeField writes or reads a time. The zero time is an empty group.
 func timeField(c *fields.Codec, t *time.Time) {
 	fields.Group(c, func(c *fields.Codec) {
 		if t.IsZero() && !c.Reading() {
@@ -80,10 +81,10 @@ func progressFields(p *sessionwire.Progress, c *fields.Codec) {
 	fields.JSON(c, &p.Elsewhere)
 }
 
-func (p *part) fields(c *fields.Codec) {
+func (p *stepHeader) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		fields.Flags(c, &p.Last, &p.Untouched)
-		fields.Optional(c, &p.Result, (*head).fields)
+		fields.Optional(c, &p.Result, (*resultHeader).fields)
 		fields.Optional(c, &p.Progress, progressFields)
 		fields.JSON(c, &p.Elsewhere)
 		fields.Int(c, &p.MySQL)
@@ -93,7 +94,7 @@ func (p *part) fields(c *fields.Codec) {
 	})
 }
 
-func (h *head) fields(c *fields.Codec) {
+func (h *resultHeader) fields(c *fields.Codec) {
 	fields.Flags(c, &h.Rows, &h.Generated)
 	fields.String(c, &h.Kind)
 	fields.List(c, &h.Columns, columnFields)
@@ -119,7 +120,7 @@ func columnFields(c *fields.Codec, col *column) {
 	})
 }
 
-func (t *told) fields(c *fields.Codec) {
+func (t *messageHeader) fields(c *fields.Codec) {
 	fields.Group(c, func(c *fields.Codec) {
 		fields.String(c, &t.Kind)
 		fields.Flags(c, &t.More, &t.Ordered, &t.Commit, &t.Step, &t.Regrouped)
@@ -131,7 +132,7 @@ func (t *told) fields(c *fields.Codec) {
 		fields.List(c, &t.OldColumns, columnFields)
 		fields.Int(c, &t.Old)
 		fields.Int(c, &t.Position)
-		fields.Optional(c, &t.Append, (*appended).fields)
+		fields.Optional(c, &t.Append, appendFields)
 		if t.Kind == kindChange {
 			return
 		}
@@ -152,7 +153,7 @@ func (t *told) fields(c *fields.Codec) {
 	})
 }
 
-func (a *appended) fields(c *fields.Codec) {
+func appendFields(a *live.Append, c *fields.Codec) {
 	fields.String(c, &a.Column)
 	fields.Int(c, &a.Offset)
 	fields.String(c, &a.Text)

@@ -3,37 +3,29 @@ package route
 import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/livemerge"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// freeRequestBytes is the largest request that a follower keeps without a charge. The limits on the
-// number of subscriptions bound these.
+// freeRequestBytes is how much of a follower's request is not charged. The limits
+// on the number of subscriptions bound the total.
 const freeRequestBytes = 4 << 10
 
 func payerOf(id session.Identity) memory.Payer {
 	return memory.PayerOf(id.Caller, id.Role, id.Acting())
 }
 
-// chargeRequest charges for the request that f keeps in order to open the live query again.
+// chargeRequest charges for the request that f keeps to reopen the live query.
 func (f *follower) chargeRequest(sub *exec.Subscription) error {
-	if sub.Of != "" && !f.stay {
-		return nil // a part shares the request of its query over all groups
+	if sub.Of != "" && !f.localOnly {
+		return nil // one group's query shares the request of the merged query
 	}
 	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +
-		rowsSize([][]value.Value{sub.Params})
+		livemerge.RowsSize([][]value.Value{sub.Params})
 	f.memory.OpenLive(f.r.opts.Memory, payerOf(f.id))
 	return f.memory.Grow(max(size-freeRequestBytes, 0))
-}
-
-// chargeWaitingRows charges for the rows that stay in memory until the subscriber asks for more.
-func (g *groupsOf) chargeWaitingRows() error {
-	size := rowsSize(g.rows)
-	if g.amid != nil && g.amid.last != nil {
-		size += rowsSize(g.amid.last.Rows)
-	}
-	return g.memory.Resize(size)
 }
 
 // messagesSize returns the memory of the values in msgs, which is about that of their encoding.
@@ -41,9 +33,9 @@ func messagesSize(msgs []live.Message) (size int64) {
 	for _, m := range msgs {
 		switch m := m.(type) {
 		case live.Batch:
-			size += rowsSize(m.Rows)
+			size += livemerge.RowsSize(m.Rows)
 		case live.Changed:
-			if size += rowsSize(m.Rows) + rowsSize(m.Old); m.Append != nil {
+			if size += livemerge.RowsSize(m.Rows) + livemerge.RowsSize(m.Old); m.Append != nil {
 				size += int64(len(m.Append.Text))
 			}
 		}
@@ -51,16 +43,7 @@ func messagesSize(msgs []live.Message) (size int64) {
 	return size
 }
 
-func rowsSize(rows [][]value.Value) (size int64) {
-	for _, row := range rows {
-		for i := range row {
-			size += int64(row[i].Size())
-		}
-	}
-	return size
-}
-
-// endForMemory returns the message that ends a live query in place of refused ones.
+// endForMemory returns the Ended that replaces messages whose memory was refused.
 func endForMemory(err error) []live.Message {
 	return []live.Message{live.Ended{Reason: live.Failed, Err: err}}
 }

@@ -1,15 +1,13 @@
-// Package route runs requests where their rows are: on this node by a plain call, and where
-// that can't be, on another node of the cluster. That node is sent the request with the
-// identity which this one has verified, and what comes back are the same results, a piece at
-// a time, as fast as they are taken. Live queries are followed in the same way.
+// Package route runs requests and live queries on a node that has their rows.
+// Embedded engines, HTTP and WebSockets all go through it.
 //
-// A request goes to one node after another only while it is certain that nothing was done, or
-// when it does no harm to do it twice. The other node runs its statements as far as it can, and
-// hands back the rest. An embedded engine, HTTP and WebSockets all come by here.
+// Work that this node can do is a plain function call. Other work is forwarded with
+// the identity that this node has verified, and results stream back as fast as the
+// caller reads them. [Router.Run] has the rules for retries, write.go explains a
+// whole write, and docs/format/route.md has the wire format.
 //
-// A Router owns the goroutines of live queries that other nodes have open, or that are on their
-// way to where their shard is; Close waits for them. docs/format/route.md has what goes between
-// nodes.
+// A Router owns the goroutines of remote sessions, and of live queries that are
+// remote, merged or being reopened. Close waits for them.
 package route
 
 import (
@@ -40,89 +38,90 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Here runs requests on this node. core/exec.Executor does.
+// Here runs requests on this node. core/exec.Executor implements it.
 type Here interface {
 	Run(ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink) error
 	Subscribe(ctx context.Context, id session.Identity, sub exec.Subscription) (
 		*live.Subscription, error)
-	// Joined returns the groups that may have a user as a member, and since when.
+	// Joined returns the groups that may have u as a member, with the join times.
 	Joined(u ident.UserID) (map[ident.GroupID]time.Time, error)
 }
 
-// refuser is a Here that also counts the requests which no node has answered.
-type refuser interface{ Refuse(fault.Code) }
+// refusalCounter is a Here whose metrics also count requests that no node ran.
+type refusalCounter interface{ Refuse(fault.Code) }
 
-var _ refuser = (*exec.Executor)(nil)
+var _ refusalCounter = (*exec.Executor)(nil)
 
-// Places tells where shards are. core/engine.Engine does.
+// Places reports which nodes have a shard. core/engine.Engine implements it.
 type Places interface {
-	// NodeID is this node.
+	// NodeID returns the id of this node.
 	NodeID() ident.NodeID
-	// Leader returns the node that leads a shard, 0 for unknown.
+	// Leader returns a shard's leader, or 0 if it is unknown, and the Raft term.
 	Leader(s ident.ShardID) (ident.NodeID, uint64)
-	// Holders returns the nodes that have a replica of a shard, in the order in which to try them.
+	// Holders returns the nodes with a replica of s, in the order to try them.
 	Holders(s ident.ShardID) []cluster.Node
 }
 
-// Former runs requests on nodes of release 0.1, which know no calls of this package.
+// Former is the client for nodes of release 0.1, which lack this package's calls.
 type Former interface {
-	// Run has a node run a request. answered says that it has, at least as far as sink was told,
-	// and err is the outcome then; else err is why there is none, a *remote.Untouched where
-	// nothing was done.
+	// Run sends a request to a node. If answered is true, the node responded and err
+	// is the request's result. Otherwise err is why the call failed, and a
+	// *remote.Untouched if nothing ran.
 	Run(ctx context.Context, to cluster.Node, id session.Identity, req exec.Request,
 		sink exec.Sink) (answered bool, err error)
-	// Follow has a node open a live query, and gives l what it tells until that ends or ctx does.
+	// Follow opens a live query on a node, and passes its messages to l until the
+	// query or ctx ends.
 	Follow(ctx context.Context, to cluster.Node, id session.Identity, sub exec.Subscription,
 		l Listener) error
 }
 
-// Options are what a Router works with. A server alone needs Here only.
+// Options configure a Router. A standalone server needs only Here.
 type Options struct {
 	Here   Here
 	Places Places
-	Nodes  *remote.Nodes // have this node run requests of others; nil for none
-	Wire   remote.Wire   // nil when no other node can be asked
+	Nodes  *remote.Nodes // receives the calls of other nodes; nil accepts none
+	Wire   remote.Wire   // sends calls to other nodes; nil on a standalone server
 	Former Former        // for nodes of release 0.1; the server leaves it nil
-	Shards int           // of users, if DB is nil
-	Groups int           // most that a live query over ns.groups.t follows; 1000
-	// DB has the current mapping of owners to shards. store.DB does.
+	Shards int           // number of user shards; used only if DB is nil
+	Groups int           // limit on groups in a query over ns.groups.t; default 1000
+	// DB supplies the current mapping of owners to shards. store.DB implements it.
 	DB interface{ Layout() keyspace.Layout }
-	// Inbox describes the groups of a user who has more; with nil, the oldest are followed.
+	// Inbox ranks the groups of a user who has more than Groups; nil prefers the oldest.
 	Inbox *inbox.Inspector
-	// Timeout is how long a request is tried where no node takes it; 10 seconds.
+	// Timeout is how long to look for a node that accepts a request; default 10s.
 	Timeout time.Duration
-	// AtOnce is how many requests of other nodes are run at once; 512.
+	// AtOnce limits concurrent requests from other nodes; default 512.
 	AtOnce int
-	Total  *live.Budget // of what waits for those who follow something; nil for no limit
+	Total  *live.Budget // counts the bytes queued for all subscribers; nil for no limit
 	// Memory is charged for the requests of live queries, and for their messages between nodes. It
 	// may be nil.
 	Memory *memory.Budget
 	Logger *slog.Logger // nil discards
 }
 
-// Router runs requests where their rows are. It is safe for concurrent use.
+// Router runs requests on a node that has their rows. It is safe for concurrent use.
 type Router struct {
 	opts  Options
-	slots *fair.Slots // for the requests of other nodes
+	slots *fair.Slots // limits concurrent requests from other nodes
 
 	sent, failed atomic.Int64
-	changes      sharedChanges // of live queries that other nodes serve
+	changes      sharedChanges // cache of changes decoded from other nodes
 
-	ctx     context.Context // of live queries that others have open; ends with Close
+	ctx     context.Context // parent of remote live queries and sessions; ends with Close
 	cancel  context.CancelFunc
-	serving context.Context // of those that are open here for others; ends with Leave
+	serving context.Context // parent of those that this node serves; ends with Leave
 	leave   context.CancelFunc
-	opened  sync.Map // of ident.LiveID: a *live.Subscription, those that are open here for others
+	served  sync.Map // ident.LiveID to *live.Subscription, served to other nodes
 
-	hosted      sync.Map // of *hostedSession, by id
+	hosted      sync.Map // session id to *hostedSession
 	hostedCount atomic.Int64
 
 	wg     sync.WaitGroup
 	mu     sync.Mutex
-	closed bool // nothing is added to wg any more
+	closed bool // Close was called, so spawn starts no more goroutines
 }
 
-// New returns a Router, which is closed after use. Live queries end with ctx.
+// New returns a Router, which the caller must close. Its live queries end with ctx.
 func New(ctx context.Context, o Options) *Router {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	o.AtOnce, o.Groups = cmp.Or(o.AtOnce, 512), cmp.Or(o.Groups, 1000)
@@ -135,9 +134,9 @@ func New(ctx context.Context, o Options) *Router {
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
-		o.Nodes.Handle(funcRequest, r.answer)
-		o.Nodes.Handle(funcSubscribe, r.serve)
-		o.Nodes.Handle(funcMore, r.giveMore)
+		o.Nodes.Handle(funcRequest, r.serveRequest)
+		o.Nodes.Handle(funcSubscribe, r.serveSubscribe)
+		o.Nodes.Handle(funcMore, r.serveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
 		o.Nodes.Handle(funcRunInSession, r.runInSession)
 		o.Nodes.Handle(funcRunPartInSession, r.runInSession)
@@ -153,12 +152,12 @@ func (r *Router) layout() keyspace.Layout {
 	return r.opts.DB.Layout()
 }
 
-// Leave ends the live queries that other nodes follow here, and refuses further ones: the nodes
-// go on elsewhere. It may be called more than once.
+// Leave ends the live queries and sessions that this node serves for other nodes,
+// and refuses new ones. Those nodes reopen the queries elsewhere. It is idempotent.
 func (r *Router) Leave() { r.leave() }
 
-// Close ends all live queries but those that the hub of this node has, and returns when all
-// goroutines have ended.
+// Close ends all live queries except those served directly by this node's hub, and
+// waits for the Router's goroutines.
 func (r *Router) Close() {
 	r.mu.Lock()
 	r.closed = true
@@ -170,22 +169,41 @@ func (r *Router) Close() {
 
 var errStopping = fault.New(fault.ShuttingDown, "the node is shutting down")
 
-// begin runs f beside the caller, unless the Router is closed.
-func (r *Router) begin(f func()) bool {
+// spawn runs f on a goroutine that Close waits for. After Close it returns errStopping.
+func (r *Router) spawn(f func()) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.closed {
-		r.wg.Go(f)
+	if r.closed {
+		return errStopping
 	}
-	return !r.closed
+	r.wg.Go(f)
+	return nil
 }
 
-// Sent returns how many requests went to other nodes since the start.
+// Sent returns the numbers of calls forwarded and failed since New.
 func (r *Router) Sent() cluster.Sent {
 	return cluster.Sent{Forwarded: r.sent.Load(), Failed: r.failed.Load()}
 }
 
-// Run runs the statements of a request and gives each result to sink; see exec.Executor.Run.
+// Run runs a request and passes each result to sink; see exec.Executor.Run.
+//
+// It tries this node first, unless runAroundBrokenLink applies. A *replica.Elsewhere
+// means that the next statement has not run and needs another node. Run then retries in
+// rounds, roundPause apart: each candidate node, and then this node again, which may
+// have become the leader. A retry is safe in three cases:
+//
+//   - Nothing ran, because the node declined, was overloaded or was not reached.
+//   - The node handed back the rest of a script. Request.Progress makes the next
+//     node skip the statements that have run.
+//   - The node was lost, but the request only reads, or has a request id under which
+//     its writes are deduplicated. Any other lost request fails at once, with an
+//     error saying that it may have taken effect.
+//
+// Run never retries an error that a node returned as the request's result, or a
+// response that sink has begun to receive. It gives up after Options.Timeout, which
+// does not interrupt a running call. That time restarts when a script makes
+// progress, or when a round takes over half of it and is then declined. A request
+// for one particular node gets a single attempt.
 func (r *Router) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) error {
@@ -193,7 +211,7 @@ func (r *Router) Run(
 		return r.opts.Here.Run(ctx, id, req, sink)
 	}
 	var err error
-	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session has tried this node
+	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session already tried this node
 		err, p.Elsewhere = p.Elsewhere, nil
 	} else if p == nil && req.Session == nil { // a session forwards its own requests
 		req.Progress = new(sessionwire.Progress)
@@ -206,22 +224,51 @@ func (r *Router) Run(
 		return err
 	}
 	switch lease := readset.LeaseOf(ctx); {
-	case lease != nil && lease.Shard == e.Shard: // this node no longer leads that shard
+	case lease != nil && lease.Shard == e.Shard: // this node lost the lease's shard
 		return r.unanswered(readset.ErrLeaseLost)
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
 		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and a statement in a transaction "+
 			"or with bound rows cannot be forwarded; send it outside the transaction and without "+
 			"binding rows", e))
 	}
-	t := &trip{r: r, id: id, req: req, sink: sink}
+	fw := &forwarder{r: r, id: id, req: req, sink: sink}
 	for e != nil {
-		err = t.run(ctx, e)
+		err = fw.run(ctx, e)
 		e = elsewhere(err)
 	}
-	if err != nil && t.resultsBefore() > 0 && fault.From(err).Statement == 0 {
-		return fault.From(err).At(t.resultsBefore()+1, 0) // the statements before it have run
+	if err != nil && fw.resultsBefore() > 0 && fault.From(err).Statement == 0 {
+		return fault.From(err).At(fw.resultsBefore()+1, 0) // the statements before it have run
 	}
 	return err
+}
+
+// detourFinder is a Wire that can route around a broken link. Detour returns a node
+// that reaches the needed leaders if this node can't, and otherwise 0.
+type detourFinder interface {
+	Detour(user, shared ident.ShardID) ident.NodeID
+}
+
+// runAroundBrokenLink is Here.Run, except that if this node can't reach a leader
+// that a user's or group's request may need, it first offers the request once to a
+// node that can.
+func (r *Router) runAroundBrokenLink(
+	ctx context.Context, id session.Identity, req *exec.Request, sink exec.Sink,
+) error {
+	startsHere := len(req.Attached) > 0 || req.Bind || req.OneStatement || req.SkipForeignKeys ||
+		req.LongKeys
+	finder, ok := r.opts.Wire.(detourFinder)
+	if !ok || id.Acting() == "" && id.Group == "" || startsHere {
+		return r.opts.Here.Run(ctx, id, *req, sink)
+	}
+	layout := r.layout()
+	if node := finder.Detour(layout.Of(id.Owner()), layout.Shared()); node != 0 {
+		fw := &forwarder{r: r, id: id, req: *req, sink: sink}
+		if result, err := fw.tryAll(ctx, &replica.Elsewhere{Node: node}); result == finished {
+			return err
+		}
+		*req = fw.req
+	}
+	return r.opts.Here.Run(ctx, id, *req, sink)
 }
 
 // nextStatement returns the index of a request's first statement that has not run.
@@ -232,10 +279,10 @@ func nextStatement(req *exec.Request) int {
 	return req.Progress.Next
 }
 
-// unanswered counts a request that fails without an answer from any node, and returns err. All
-// other requests are counted by the node that runs them.
+// unanswered counts err in the metrics and returns it. It is for requests that no
+// node answered; the others are counted by the node that runs them.
 func (r *Router) unanswered(err error) error {
-	if here, ok := r.opts.Here.(refuser); ok {
+	if here, ok := r.opts.Here.(refusalCounter); ok {
 		here.Refuse(fault.CodeOf(err))
 	}
 	return err
@@ -247,81 +294,116 @@ func elsewhere(err error) *replica.Elsewhere {
 	return e
 }
 
-// againAfter is the pause before all nodes are tried again that may run a request.
-const againAfter = 100 * time.Millisecond
+// roundPause is the pause between two rounds of forwarder.run.
+const roundPause = 100 * time.Millisecond
 
-// trip is a request on its way to a node that runs it.
-type trip struct {
+// outcome is the result of offering a request to another node. It gives the
+// meaning of the error that is returned with it.
+type outcome int
+
+const (
+	finished   outcome = iota // the request is over; the error, or nil, is its result
+	handedBack                // some statements ran; the error locates the next one
+	declined                  // nothing ran: the node refused, as a former leader does
+	overloaded                // nothing ran: the node has no free slot
+	unreached                 // nothing ran: the request did not arrive
+	lost                      // the node stopped responding, and may have run the request
+)
+
+// outcomeOf classifies a call's error. answered means that the node ran at
+// least a part of the request and responded.
+func outcomeOf(answered bool, err error) outcome {
+	untouched, notRun := errors.AsType[*remote.Untouched](err)
+	switch {
+	case answered && elsewhere(err) != nil:
+		return handedBack
+	case answered:
+		return finished
+	case !notRun:
+		return lost
+	case !errors.As(untouched.Err, new(*fault.Error)):
+		return unreached
+	case fault.Is(err, fault.RateLimitExceeded):
+		return overloaded
+	}
+	return declined
+}
+
+// forwarder sends one request to other nodes until one of them runs it.
+type forwarder struct {
 	r    *Router
 	id   session.Identity
 	req  exec.Request
 	sink exec.Sink
 
-	told    int   // results that sink was given
-	refused error // by sink
-	// needed is another shard than the one asked for, which a node has found the statement to need.
-	needed ident.ShardID
+	delivered int   // number of results passed to sink, on all nodes so far
+	sinkErr   error // returned by sink; it ends the request
+	// neededShard is the shard that a declining node named in place of the
+	// requested one, or 0.
+	neededShard ident.ShardID
 }
 
-// run tries the nodes that may run the request, and this one, until one does. e is what this
-// one has said. It returns a replica.Elsewhere if some statements have run, and the next one needs
-// another node.
-func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
-	until, first := time.Now().Add(t.r.opts.Timeout), nextStatement(&t.req)
+// run forwards the request to the location e, in rounds; Router.Run has the
+// retry rules. If some statements have run and the next needs another node, it
+// returns that location as a *replica.Elsewhere.
+func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
+	timeout := fw.r.opts.Timeout
+	until, first := time.Now().Add(timeout), nextStatement(&fw.req)
 	var last error
 	for round := 0; ; round++ {
 		began := time.Now()
-		answered, err := t.tryAll(ctx, e)
-		if err == nil && time.Since(began) > t.r.opts.Timeout/2 {
-			until = time.Now().Add(t.r.opts.Timeout) // a node has handed back a long wait, as for a job
-		}
-		switch {
-		case answered && elsewhere(err) != nil: // this node may be the one
-			t.req.Shard = 0
-			return t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
-		case answered:
+		switch result, err := fw.tryAll(ctx, e); result {
+		case finished:
 			return err
-		case err != nil:
+		case handedBack: // the next statement may belong on this node
+			fw.req.Shard = 0
+			return fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
+		case declined:
+			if time.Since(began) > timeout/2 { // the node first waited, such as for a job
+				until = time.Now().Add(timeout)
+			}
+		case overloaded, unreached, lost:
 			last = err
 		}
 		if e.Node != 0 {
-			return t.r.unanswered(fault.New(fault.ForwardFailed,
+			return fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d, which must run this request, is not responding; its work may have "+
 					"moved to another node", e.Node))
 		}
-		if round > 0 || t.needed == 0 {
-			if err := retry.Sleep(ctx, againAfter); err != nil {
-				return t.r.unanswered(fault.From(err))
+		if round > 0 || fw.neededShard == 0 {
+			if err := retry.Sleep(ctx, roundPause); err != nil {
+				return fw.r.unanswered(fault.From(err))
 			}
 		}
 		if time.Now().After(until) {
-			return t.r.unanswered(t.gaveUp(e, last))
+			return fw.r.unanswered(fw.gaveUp(e, last))
 		}
-		// The statement may name rows on another shard than its user's, which the nodes that
-		// refused it lack. Those of release 0.3 don't name it, so every other time, plan it here.
-		t.req.Shard, t.needed = t.needed, 0
-		if t.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&t.req) {
-			t.req.Shard = t.r.layout().Shared()
+		// The statement may need a shard other than its user's, which the nodes that
+		// declined lack. Release 0.3 does not report that shard, so every second round
+		// names the shared shard, which makes this node plan the statement and find it.
+		fw.req.Shard, fw.neededShard = fw.neededShard, 0
+		if fw.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&fw.req) {
+			fw.req.Shard = fw.r.layout().Shared()
 		}
-		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
-		if e = elsewhere(err); e == nil || nextStatement(&t.req) > first {
+		err := fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
+		if e = elsewhere(err); e == nil || nextStatement(&fw.req) > first {
 			return err
 		}
 	}
 }
 
-// resultsBefore returns the number of results before the first statement that has not run.
-func (t *trip) resultsBefore() int {
-	if t.req.Atomic { // its BEGIN has none
-		return max(nextStatement(&t.req)-1, 0)
+// resultsBefore returns the number of results of the statements that have run.
+func (fw *forwarder) resultsBefore() int {
+	if fw.req.Atomic { // the implicit BEGIN is statement 0, and has no result
+		return max(nextStatement(&fw.req)-1, 0)
 	}
-	return nextStatement(&t.req)
+	return nextStatement(&fw.req)
 }
 
-// gaveUp is GaveUp, with a warning where a node may have run a write before it went away.
-func (t *trip) gaveUp(e *replica.Elsewhere, last error) error {
-	err := GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last)
-	if !t.req.Retry || t.req.RequestID == "" {
+// gaveUp is GaveUp, plus a warning if a lost node may have committed the write.
+func (fw *forwarder) gaveUp(e *replica.Elsewhere, last error) error {
+	err := GaveUp(fw.r.opts.Places, fw.r.opts.Timeout, e, last)
+	if !fw.req.Retry || fw.req.RequestID == "" {
 		return err
 	}
 	f := fault.From(err)
@@ -329,8 +411,8 @@ func (t *trip) gaveUp(e *replica.Elsewhere, last error) error {
 		"committed", f.Message)
 }
 
-// GaveUp returns what a client is told when no node took a request in time. last is why the
-// last node did not, nil when there was none to ask.
+// GaveUp returns the client's error when no node accepted a request in time. last
+// is the error of the last failed attempt, or nil if there was none.
 func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) error {
 	leader, _ := p.Leader(e.Shard)
 	switch {
@@ -348,96 +430,82 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 		e.Shard, timeout, last)
 }
 
-// tryAll tries the nodes that may run the request, one after another. Without an answer it
-// returns why the last one gave none, nil where it only said that it can't.
-func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool, last error) {
-	if readset.LeaseOf(ctx) != nil { // no other node would check it
-		return false, nil
+// tryAll offers the request to each candidate for e in turn. It returns the last
+// node's outcome, or declined if there is no candidate. A lost request that is
+// unsafe to repeat is finished, with an error.
+func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (result outcome, err error) {
+	result = declined
+	if readset.LeaseOf(ctx) != nil { // another node could not check the lease
+		return result, nil
 	}
-	if t.req.Shard = 0; !e.Leader && e.Node == 0 {
-		t.req.Shard = e.Shard
+	if fw.req.Shard = 0; !e.Leader && e.Node == 0 {
+		fw.req.Shard = e.Shard
 	}
-	if t.told = t.resultsBefore(); t.req.Progress != nil {
-		t.req.Progress.Updated = false
+	if fw.delivered = fw.resultsBefore(); fw.req.Progress != nil {
+		fw.req.Progress.Updated = false
 	}
-	for _, n := range Candidates(t.r.opts.Places, e) {
-		answered, err := t.ask(ctx, n)
-		var untouched *remote.Untouched
+	for _, n := range Candidates(fw.r.opts.Places, e) {
+		fw.r.sent.Add(1)
+		if result, err = fw.tryNode(ctx, n); result == unreached || result == lost {
+			fw.r.failed.Add(1)
+		}
 		switch {
-		case t.refused != nil:
-			return true, t.refused
-		case answered:
-			return true, err
+		case fw.sinkErr != nil:
+			return finished, fw.sinkErr
+		case result == finished, result == handedBack:
+			return result, err
 		case ctx.Err() != nil:
-			return true, fault.From(ctx.Err())
-		case refusal(err):
-			if last = nil; fault.Is(err, fault.RateLimitExceeded) {
-				last = err // names the limit
-			}
-			continue
-		case errors.As(err, &untouched):
-		case !repeatable(&t.req):
-			return true, t.r.unanswered(fault.New(fault.ForwardFailed,
+			return finished, fault.From(ctx.Err())
+		case result == lost && !repeatable(&fw.req):
+			return finished, fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d stopped responding during the request (%v), which may have taken "+
 					"effect; give writes a request_id so that they are safe to retry", n.ID, err))
-		default:
-			t.req.Retry = true
+		case result == lost:
+			fw.req.Retry = true
 		}
-		last = err
 	}
-	return false, last
+	return result, err
 }
 
-// ask has a node run the request, by the calls that it knows.
-func (t *trip) ask(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	r := t.r
-	r.sent.Add(1)
-	defer func() {
-		if !answered && !refusal(err) {
-			r.failed.Add(1)
-		}
-	}()
-	if answered, err = t.call(ctx, n); answered || !errors.Is(err, errUnknown) {
-		return answered, err
+// tryNode sends the request to n, and falls back to Options.Former if n does not
+// support funcRequest.
+func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (outcome, error) {
+	result, err := fw.call(ctx, n)
+	switch {
+	case result != declined || !errors.Is(err, errUnknownCall):
+		return result, err
+	case fw.req.Progress.IsPart(): // an old node would run all statements
+		return finished, err
+	case fw.r.opts.Former == nil:
+		return declined, err
 	}
-	if t.req.Progress.IsPart() {
-		return true, err
-	}
-	if r.opts.Former == nil {
-		return false, &remote.Untouched{Err: errUnknown}
-	}
-	return r.opts.Former.Run(ctx, n, t.id, t.req, t.take)
+	answered, err := fw.r.opts.Former.Run(ctx, n, fw.id, fw.req, fw.deliver)
+	return outcomeOf(answered, err), err
 }
 
-// refusal reports whether a node has said that it does not run a request.
-func refusal(err error) bool {
-	var untouched *remote.Untouched
-	var why *fault.Error
-	return errors.As(err, &untouched) && errors.As(untouched.Err, &why)
-}
-
-// unknown reports whether a node did not understand a call: one of the former release reads
-// no data behind a line.
-func unknown(err error) bool {
+// isUnknownCall reports whether a node rejected a call as malformed, as release 0.1
+// does with any call that has binary data.
+func isUnknownCall(err error) bool {
 	var untouched *remote.Untouched
 	return errors.As(err, &untouched) && fault.Is(err, fault.MalformedRequest)
 }
 
-// take gives the sink a result. An error of it is about the statement, as exec has them.
-func (t *trip) take(res *exec.Result) error {
-	t.told++
-	err := t.sink(res)
+// deliver passes a result to the sink. Like package exec, it adds the statement's
+// number to the sink's error.
+func (fw *forwarder) deliver(res *exec.Result) error {
+	fw.delivered++
+	err := fw.sink(res)
 	if err == nil {
 		return nil
 	}
-	e, number := fault.From(err), t.told
+	e, number := fault.From(err), fw.delivered
 	if e.Statement == 0 {
-		if t.req.Atomic {
-			number = min(number, len(t.req.Batch))
+		if fw.req.Atomic {
+			number = min(number, len(fw.req.Batch))
 		}
 		e = e.At(number, 0)
 	}
-	t.refused = e
+	fw.sinkErr = e
 	return e
 }
 
@@ -450,21 +518,21 @@ func Candidates(p Places, e *replica.Elsewhere) []cluster.Node {
 	}
 	leader, _ := p.Leader(e.Shard)
 	nodes := slices.Clone(p.Holders(e.Shard))
-	// Without a replica, this node has only a hint of the leader.
+	// Without a replica, this node's idea of the leader may be stale, so try them all.
 	_, holds := cluster.Find(nodes, p.NodeID())
 	return slices.DeleteFunc(nodes, func(n cluster.Node) bool {
 		return n.ID == p.NodeID() || e.Leader && holds && n.ID != leader
 	})
 }
 
-// onlyNamesRows reports whether a request is one query or write, whose plan finds the shards that
-// it needs.
+// onlyNamesRows reports whether a request is a single query or write. Only planning
+// such a statement shows which shards it needs.
 func onlyNamesRows(req *exec.Request) bool {
 	stmts, err := req.Statements()
 	return err == nil && len(stmts) == 1 && stmts[0].Node == nil
 }
 
-// repeatable reports whether a request does no harm when it is run twice.
+// repeatable reports whether it is safe to run a request twice.
 func repeatable(req *exec.Request) bool { return req.RequestID != "" || onlyReads(req) }
 
 func onlyReads(req *exec.Request) bool {

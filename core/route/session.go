@@ -1,11 +1,11 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"iter"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -23,12 +23,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// A node hosts a session for another node for as long as a call of funcSession lasts. So the
-// session's transaction and locks end as soon as the client or its node goes away, without leases.
+// These calls let a node host a session for another node. The session lasts as long
+// as the call of funcSession, so its transaction and locks end as soon as the
+// client or its node goes away, without leases.
 const (
 	funcSession          = "session"
 	funcRunInSession     = "run_in_session"
-	funcRunPartInSession = "run_part_in_session" // release 0.3 would run all parts
+	funcRunPartInSession = "run_part_in_session" // separate, as release 0.3 would run all parts
 	funcInterrupt        = "interrupt_in_session"
 )
 
@@ -37,7 +38,7 @@ const maxHostedSessions = 50_000
 
 var _ exec.SessionRouter = (*Router)(nil)
 
-// sessionOpener is a Here that has sessions.
+// sessionOpener is a Here that can create sessions.
 type sessionOpener interface{ NewSession() *exec.Session }
 
 // mysqlSession is a result.MySQLSession with its variables encoded.
@@ -73,12 +74,13 @@ func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
 	return out, nil
 }
 
-// sessionRequest are the arguments of funcRunInSession. Those of funcInterrupt are the first two.
+// sessionRequest holds the arguments of funcRunInSession. funcInterrupt uses only
+// Session and Number.
 type sessionRequest struct {
 	Session string               `json:"session"`
 	Number  uint64               `json:"number,omitempty"` // counts the session's requests from 1
 	Options *sessionwire.Options `json:"options,omitempty"`
-	Request json.RawMessage      `json:"request"` // as for funcRun
+	Request json.RawMessage      `json:"request"` // requestArgs in JSON
 }
 
 // sessionReply is part of the last step of a response to funcRunInSession.
@@ -89,14 +91,14 @@ type sessionReply struct {
 
 // hostedSession is a session of this node that another node uses.
 type hostedSession struct {
-	life    context.Context // of the call that keeps it open
+	life    context.Context // ends with the call of funcSession
 	mu      sync.Mutex      // held while a request runs, and while the session is closed
 	session *exec.Session
 
 	interrupts interrupts
 }
 
-// hostSession keeps a session open until the call ends. It is a remote.Handler.
+// hostSession handles funcSession: it keeps a session open until the call ends.
 func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*remote.Step) error,
 ) error {
 	count := r.hostedCount.Add(1)
@@ -126,23 +128,23 @@ func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*rem
 	return nil
 }
 
-// runInSession runs a request in a hosted session. It is a remote.Handler. It takes none of the
-// router's slots: statements that wait for a lock could use them up, and block the COMMIT that
-// they wait for. A session runs one request at a time.
+// runInSession handles funcRunInSession, one request per session at a time. It
+// takes none of the router's slots: statements that wait for a lock could use them
+// up, and block the COMMIT that they wait for.
 func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
 	var args sessionRequest
 	if err := json.Unmarshal(c.Args, &args); err != nil {
 		return malformed(err)
 	}
-	id, req, err := read(&remote.Call{Args: args.Request, Data: c.Data})
+	id, req, err := decodeRequest(&remote.Call{Args: args.Request, Data: c.Data})
 	if err != nil {
 		return err
 	}
 	if args.Options != nil && req.MySQL == nil {
 		return malformed(errors.New("it has options, but no MySQL session"))
 	}
-	s := &sender{send: send}
+	s := &responseWriter{send: send}
 	found, _ := r.hosted.Load(args.Session)
 	hosted, ok := found.(*hostedSession)
 	if ok {
@@ -150,7 +152,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 		defer hosted.mu.Unlock()
 	}
 	if !ok || hosted.life.Err() != nil {
-		s.kept, s.part.Untouched = true, true
+		s.pending, s.header.Untouched = true, true
 		return s.flush(&remote.Step{Error: detail.Encode(fault.New(fault.NotFound,
 			"the session is no longer open"))})
 	}
@@ -160,7 +162,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	requestCtx, done := hosted.interrupts.begin(ctx, args.Number)
 	defer done()
 	req.Session, req.Hosted = hosted.session, args.Options
-	err = r.guarded(func() error {
+	err = r.recoverPanic(func() error {
 		return r.opts.Here.Run(requestCtx, id, req,
 			func(res *exec.Result) error { return s.result(requestCtx, res) })
 	})
@@ -170,10 +172,10 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	} else if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
 		r.opts.Logger.Error("a forwarded request failed", "trace_id", req.Trace.ID(), "error", err)
 	}
-	if !s.part.Last { // drop what is left of a result that failed
-		s.part, s.data = part{}, nil
+	if !s.header.Last { // drop the unsent rows of a result that failed
+		s.header, s.data = stepHeader{}, nil
 	}
-	s.kept, s.part.Session, s.part.Progress = true, reply, req.Progress
+	s.pending, s.header.Session, s.header.Progress = true, reply, req.Progress
 	s.noteMySQLNumber(err)
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
@@ -191,7 +193,7 @@ type remoteSession struct {
 	router *Router
 	node   cluster.Node
 	id     string
-	cancel context.CancelFunc // ends the call that keeps it open
+	cancel context.CancelFunc // ends the call of funcSession, which closes the session
 	sent   uint64             // the number of its latest request
 }
 
@@ -203,7 +205,7 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 	}
 	life, cancel := context.WithCancel(r.ctx)
 	opened, ended := make(chan string, 1), make(chan error, 1)
-	started := r.begin(func() {
+	err := r.spawn(func() {
 		call := &remote.Call{Func: funcSession, Lasting: true}
 		ended <- whyLost(r.opts.Wire.Call(life, nodes[0], call, func(s *remote.Step) error {
 			if s.Error != nil {
@@ -217,12 +219,11 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 			return err
 		}))
 	})
-	if !started {
-		ended <- errStopping
+	if err != nil {
+		ended <- err
 	}
 	ctx, stop := context.WithTimeout(ctx, r.opts.Timeout)
 	defer stop()
-	var err error
 	select {
 	case id := <-opened:
 		return &remoteSession{router: r, node: nodes[0], id: id, cancel: cancel}, nil
@@ -234,15 +235,15 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 	return nil, err
 }
 
-// Close implements exec.RemoteSession.
 func (s *remoteSession) Close() { s.cancel() }
 
-// Run implements exec.RemoteSession.
+// Run sends a request to the session's host. It never retries, because the
+// session's transaction and locks are lost with the host.
 func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) (sessionwire.State, error) {
 	s.sent++
-	c, err := callOf(funcRun, id, &req)
+	c, err := requestCall(funcRun, id, &req)
 	if err == nil {
 		if c.Func = funcRunInSession; req.Progress.IsPart() {
 			c.Func = funcRunPartInSession
@@ -257,42 +258,31 @@ func (s *remoteSession) Run(
 	s.router.sent.Add(1)
 	callCtx, endCall := s.interruptible(ctx)
 	defer endCall()
-	var lost error
-	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
-			if !yield(step) {
-				return errEnough
-			}
-			return nil
-		})
-	})
+	a, stop := s.router.startCall(callCtx, s.node, c)
 	defer stop()
-	// The state comes last, so the response is read to its end even after the sink has failed.
-	a := &answer{next: next}
-	var refused error
-	err = a.tell(func(res *exec.Result) error {
-		if refused == nil {
-			refused = sink(res)
+	// The session's state comes last, so read to the end even if the sink fails.
+	var sinkErr error
+	err = a.deliver(func(res *exec.Result) error {
+		if sinkErr == nil {
+			sinkErr = sink(res)
 		}
 		return nil
 	})
-	next() // reads the end of the response, so that its connection is used again
+	a.next() // drain the response, so that its connection can be reused
 	a.updateProgress(req.Progress)
-	reply := a.part.Session
+	reply := a.header.Session
 	switch {
 	case reply == nil:
 		s.router.failed.Add(1)
-		if lost != nil {
-			err = lost
-		}
+		err = cmp.Or(a.callErr, err)
 		_, untouched := errors.AsType[*remote.Untouched](err)
 		return sessionwire.State{Lost: true, NotRun: untouched}, whyLost(err)
 	case reply.Elsewhere != nil:
 		err = reply.Elsewhere
 	case err == nil:
-		err = refused
+		err = sinkErr
 	case ctx.Err() != nil && fault.Is(err, fault.Cancelled):
-		err = ctx.Err() // which may be a timeout
+		err = ctx.Err() // the host can't distinguish a timeout from a cancellation
 	}
 	return reply.State, err
 }

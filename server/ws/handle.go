@@ -26,30 +26,29 @@ import (
 // maxIDBytes bounds the ids that a client gives to subscriptions and queries.
 const maxIDBytes = 256
 
-// handleSafely handles a message; a panic is the server's fault and is told as
-// INTERNAL.
+// handleSafely handles a message, and sends the client any error. A panic is INTERNAL.
 func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.send(c.speaks().appendError(nil, "", c.panicked(p)))
+			c.send(c.currentDialect().appendError(nil, "", c.panicked(p)))
 		}
 	}()
 	c.unknown = nil
 	if id, err := c.handle(msg); err != nil {
 		err = replica.NotForwarded(err)
-		c.logFailure(c.called, err)
-		c.send(c.speaks().appendError(nil, id, err, wire.Warnings(c.unknown)...))
+		c.logFailure(c.upgradeID, err)
+		c.send(c.currentDialect().appendError(nil, id, err, wire.Warnings(c.unknown)...))
 	}
 }
 
 // panicked logs a panic and returns the error for the client.
 func (c *conn) panicked(p any) error {
 	c.srv.opts.Logger.Error("panic in a websocket message",
-		"request_id", c.called, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
+		"request_id", c.upgradeID, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
 	return fault.New(fault.Internal, "internal error; see the server's log for details")
 }
 
-// logFailure logs an error that is the server's fault: the client is not told its cause.
+// logFailure logs err if it is the server's fault, since the client gets no details.
 func (c *conn) logFailure(requestID string, err error) {
 	if code := fault.CodeOf(err); code == fault.Internal || code == fault.Corruption {
 		c.srv.opts.Logger.Error("request failed", "path", wire.PathWS, "request_id", requestID,
@@ -57,9 +56,9 @@ func (c *conn) logFailure(requestID string, err error) {
 	}
 }
 
-// read decodes a message of a client that wire.DecodeStrict has read, and notes the
-// members that it does not know: the answer tells of them.
-func (c *conn) read(msg []byte, m any) error {
+// decode decodes msg into m, and stores unrecognized members in c.unknown for the
+// reply's warnings. msg must have passed wire.DecodeStrict.
+func (c *conn) decode(msg []byte, m any) error {
 	defer c.takeTurn(msg)()
 	if err := c.chargeMessage(msg); err != nil {
 		return err
@@ -71,9 +70,8 @@ func (c *conn) read(msg []byte, m any) error {
 	return err
 }
 
-// handle does what a message asks for. An error is answered by an error
-// message with the id of the subscription that it is about, and the connection
-// goes on.
+// handle executes one client message. The caller sends an error to the client, with
+// id if it concerns a subscription; the connection stays open.
 func (c *conn) handle(msg []byte) (id string, err error) {
 	var env wire.Envelope
 	endTurn := c.takeTurn(msg)
@@ -83,7 +81,7 @@ func (c *conn) handle(msg []byte) (id string, err error) {
 	}
 	switch env.Type {
 	case wire.TypePing:
-		if err := c.read(msg, &wire.Ping{}); err != nil {
+		if err := c.decode(msg, &wire.Ping{}); err != nil {
 			return "", err
 		}
 		return "", c.sendJSON(wire.Pong{
@@ -123,7 +121,7 @@ func (c *conn) sendJSON(v any) error {
 	return nil
 }
 
-// credentials is an authenticate message. User is another name of Username.
+// credentials is an authenticate message. User is an alias of Username.
 type credentials struct {
 	wire.Authenticate
 	User     string          `json:"user"`
@@ -132,7 +130,7 @@ type credentials struct {
 
 func (c *conn) authenticate(msg []byte) error {
 	var m credentials
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return err
 	}
 	if err := checkOnDisconnect(m.OnDisconnect); err != nil {
@@ -140,35 +138,37 @@ func (c *conn) authenticate(msg []byte) error {
 	}
 	id, err := c.verify(&m)
 	if err != nil && len(c.unknown) > 0 {
-		err = c.lacking(&m, err)
+		err = c.explainMissing(&m, err)
 	}
 	if err == nil && len(m.OnDisconnect) > 0 {
 		err = id.CheckWrite("on_disconnect")
 	}
-	before, unknown := c.identity()
-	if err == nil && unknown == nil && before.Caller == id.Caller && before.As != "" {
-		// A newer token of the same caller goes on acting for whom the upgrade has named.
+	before, idErr := c.identity()
+	if err == nil && idErr == nil && before.Caller == id.Caller && before.As != "" {
+		// A renewed token keeps acting for the user that the upgrade request named.
 		id, err = c.srv.opts.Callers.Auth.ActAs(c.ctx, id, string(before.As))
 	}
 	if err == nil {
-		if unknown == nil && (before.Caller != id.Caller || before.As != id.As) {
-			c.depart(before)
+		// Another user must not inherit the session, even of a login that was revoked.
+		if last := c.lastIdentity(); last.Caller != "" && (last.Caller != id.Caller || last.As != id.As) {
+			c.endSession(last)
 		}
 		if m.OnDisconnect != nil {
 			err = c.setOnDisconnect(id, m.OnDisconnect)
 		}
 		c.mu.Lock()
-		c.dialect = announced(&m, c.dialect)
+		c.dialect = requestedDialect(&m, c.dialect)
 		c.appends = c.appends || slices.Contains(m.Features, featureAppend)
 		c.mu.Unlock()
 	}
-	c.welcome(id, err)
-	c.confirm()
+	c.finishLogin(id, err)
+	c.recheckIdentity()
 	return nil
 }
 
-// lacking returns err, or what is missing in m when that may be why.
-func (c *conn) lacking(m *credentials, err error) error {
+// explainMissing replaces a login error if a required member of m is empty, since
+// the client may have misspelled its name.
+func (c *conn) explainMissing(m *credentials, err error) error {
 	code := fault.CodeOf(err)
 	switch {
 	case m.Method == "":
@@ -189,20 +189,16 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 	case wire.MethodJWT:
 		return auth.Verify(c.ctx, m.Token)
 	case wire.MethodBasic:
-		user := m.Username
-		if user == "" {
-			user = m.User
-		}
-		return auth.Basic(c.ctx, user, m.Password)
+		return auth.Basic(c.ctx, cmp.Or(m.Username, m.User), m.Password)
 	}
 	return session.Identity{}, fault.New(fault.InvalidParameter,
 		"unknown authentication method; use %q or %q", wire.MethodJWT, wire.MethodBasic)
 }
 
-// welcome takes the outcome of a login. The same user goes on with the new
-// credentials; another one's subscriptions end before anything else is told. A
-// failure closes the connection.
-func (c *conn) welcome(id session.Identity, err error) {
+// finishLogin applies and reports the result of a login. The same user keeps their
+// subscriptions, while a different user ends them first. A failure closes the
+// connection.
+func (c *conn) finishLogin(id session.Identity, err error) {
 	if err = replica.NotForwarded(err); err != nil {
 		c.send(appendAuthError(nil, err))
 		c.close(err)
@@ -214,13 +210,13 @@ func (c *conn) welcome(id session.Identity, err error) {
 	}
 	c.mu.Lock()
 	var ended []*live.Subscription
-	if c.known && (c.id.Caller != id.Caller || c.id.As != id.As) {
+	if c.loggedIn && (c.id.Caller != id.Caller || c.id.As != id.As) {
 		ended = c.dropAllLocked()
 	}
-	if !c.known {
+	if !c.loggedIn {
 		c.lastUsed = time.Now()
 	}
-	c.id, c.known, c.revoked = id, true, false
+	c.id, c.loggedIn, c.revoked = id, true, false
 	c.warnAt = time.Time{}
 	if left := time.Until(id.ExpiresAt); !id.ExpiresAt.IsZero() {
 		c.warnAt = id.ExpiresAt.Add(-min(warnBefore, left/2))
@@ -244,7 +240,7 @@ func (c *conn) welcome(id session.Identity, err error) {
 
 func (c *conn) nextBatch(msg []byte) (string, error) {
 	var m wire.NextBatch
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	_, source, err := c.find(m.SubscriptionID)
@@ -256,7 +252,7 @@ func (c *conn) nextBatch(msg []byte) (string, error) {
 
 func (c *conn) loadOlder(msg []byte) (string, error) {
 	var m wire.LoadOlder
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	_, source, err := c.find(m.SubscriptionID)
@@ -266,22 +262,22 @@ func (c *conn) loadOlder(msg []byte) (string, error) {
 	return m.SubscriptionID, err
 }
 
-// unsubscribe frees the id at once; the last message of the subscription
-// follows.
+// unsubscribe frees the id at once. The writer sends the last message later.
 func (c *conn) unsubscribe(msg []byte) (string, error) {
 	var m wire.Unsubscribe
-	if err := c.read(msg, &m); err != nil {
+	if err := c.decode(msg, &m); err != nil {
 		return "", err
 	}
 	s, source, err := c.find(m.SubscriptionID)
 	if err == nil {
-		c.forget(s)
+		c.freeID(s)
 		source.Close(live.Unsubscribed)
 	}
 	return m.SubscriptionID, err
 }
 
-// find returns the subscription that a message is about, and its live query.
+// find returns the open subscription with the given id, and attaches the current
+// message's warnings to it.
 func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 	if id == "" {
 		return nil, nil, wire.Missing(fault.NotFound, "subscription_id", c.unknown)
@@ -295,11 +291,11 @@ func (c *conn) find(id string) (*sub, *live.Subscription, error) {
 	return nil, nil, fault.New(fault.NotFound, "this connection has no subscription %.64q", id)
 }
 
-// query runs SQL and answers with a result, also when it fails.
+// query runs SQL and sends a result message, even if the SQL fails.
 func (c *conn) query(who session.Identity, msg []byte) error {
 	start := time.Now()
 	var m wire.Query
-	err := c.read(msg, &m)
+	err := c.decode(msg, &m)
 	if fault.Is(err, fault.RateLimitExceeded) { // the client waits for a result with the query's id
 		m.ID, _ = idsOf(msg)
 	} else if err != nil {
@@ -313,14 +309,14 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	prefix = append(appendTexts(prefix, "warnings", wire.Warnings(c.unknown)), ',')
 	enc := sqljson.NewEncoder(string(prefix), c.srv.opts.MaxResultBytes)
 	defer enc.Release()
-	if c.speaks() != own {
+	if c.currentDialect() != nativeDialect {
 		enc.ForPublic()
 	}
 	enc.Charge(c.srv.opts.Memory, payerOf(who))
 	if err == nil {
 		err = replica.NotForwarded(c.execute(c.ctx, who, &m, enc))
 	}
-	c.logFailure(cmp.Or(m.RequestID, c.called), err)
+	c.logFailure(cmp.Or(m.RequestID, c.upgradeID), err)
 	outcome := sqljson.Outcome{Err: err, Took: sqljson.NoTook, RequestID: m.RequestID}
 	if c.srv.opts.IncludeTook {
 		outcome.Took = time.Since(start)
@@ -365,7 +361,7 @@ func (c *conn) execute(
 		SQL: m.SQL, Params: params, JSONParams: true, RequestID: m.RequestID,
 		Namespace: c.namespaceOf(m.NamespaceID),
 		Session:   c.session, Bind: m.Bind, Remote: caller.Address(c.peer),
-		Trace: c.trace.Next(), Called: cmp.Or(m.RequestID, c.called),
+		Trace: c.trace.Next(), Called: cmp.Or(m.RequestID, c.upgradeID),
 		Label: m.Label, DryRun: m.DryRun,
 	}
 	return c.srv.opts.Engine.Execute(ctx, who, req, func(res *engine.Result) error {
@@ -388,8 +384,8 @@ func (c *conn) acquire(who session.Identity) (fair.Slot, error) {
 	return c.slots.Acquire(c.ctx, fair.Claim{User: who.Caller, Role: who.Role, Unshared: true})
 }
 
-// namespaceOf returns the namespace for table names without one: the one that a message
-// names, else that of the last USE.
+// namespaceOf returns the namespace for unqualified table names: named if it is
+// set, and otherwise that of the last USE.
 func (c *conn) namespaceOf(named string) ident.NamespaceID {
 	if named != "" {
 		return ident.NamespaceID(strings.ToLower(named))

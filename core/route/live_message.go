@@ -21,12 +21,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// kind is what a step of a followed live query tells.
+// kind is the type of a live query message between nodes.
 type kind string
 
 const (
 	kindOpened   kind = "opened" // the live query is open; comes first
-	kindAsk      kind = "ask"    // its client is to give a sign of life
+	kindAsk      kind = "ask"    // check that the client is still connected
 	kindAck      kind = "ack"
 	kindSchema   kind = "schema"
 	kindBatch    kind = "batch"
@@ -36,15 +36,15 @@ const (
 	kindEnded    kind = "ended"
 )
 
-// told is a live.Message without the values of its rows, which follow it: first those of
-// Rows, then those of Old.
-type told struct {
+// messageHeader is the wire form of a live.Message, without row values. Those
+// follow it: first Rows rows, then Old rows.
+type messageHeader struct {
 	Kind kind
-	// Columns are those of Rows. Where they are missing they are those of the message before.
+	// Columns describes the rows. It is empty if unchanged since the previous message.
 	Columns []column
 	Rows    int
 
-	// Of the beginning.
+	// Set for kindOpened, kindAck or kindSchema.
 	Shard     ident.ShardID
 	ID        ident.LiveID
 	User      ident.UserID
@@ -55,52 +55,45 @@ type told struct {
 	Version   ident.SchemaVersion
 	BatchSize int
 
-	// Of a batch.
+	// Set for kindBatch.
 	Num    int
 	More   bool
 	Status live.Status
 
-	// Of a change.
+	// Set for kindChange.
 	Type       live.ChangeType
 	OldColumns []column
-	Old        int // rows
+	Old        int // number of old rows
 	Ordered    bool
 	Position   int
-	Append     *appended
+	Append     *live.Append
 	Commit     bool
 	Step       bool
 
-	Seq    clock.Seq // the cursor, of a change its own
-	Groups string    // the cursor where all groups are followed
+	Seq    clock.Seq // the cursor, or a change's own seq
+	Groups string    // the cursor of a query over all groups
 	// Omitted is OmittedGroups of live.Ack and live.Progress.
 	Omitted int
 	// Regrouped is as in live.Progress.
 	Regrouped bool
-	Reason    string      // of a change, a resync or the end
-	Error     *wire.Error // of the end
+	Reason    string      // for kindChange, kindResync and kindEnded
+	Error     *wire.Error // for kindEnded
 }
 
-// appended is a live.Append.
-type appended struct {
-	Column string
-	Offset int
-	Text   string
-}
-
-// teller sends messages of a live query.
-type teller struct {
+// messageEncoder encodes a live query's messages, and sends them to another node.
+type messageEncoder struct {
 	send    func(*remote.Step) error
-	columns []result.Column // of the last rows
-	data    []byte          // the encoded messages
-	err     error           // of encoding
-	memory  memory.Account  // of the messages that are being sent
+	columns []result.Column // the last columns sent
+	data    []byte          // encoded messages that await flush
+	err     error           // encoding errors, which flush returns
+	memory  memory.Account  // charged for the messages being sent
 }
 
-// maxIdleBuffer is the largest buffer that a teller keeps between two steps, in bytes.
+// maxIdleBuffer is the largest buffer that is kept between two steps, in bytes.
 const maxIdleBuffer = 4 << 10
 
-// flush sends what was added.
-func (t *teller) flush() error {
+// flush sends the buffered messages as one step.
+func (t *messageEncoder) flush() error {
 	data := t.data
 	if t.err != nil {
 		return fault.Wrap(fault.Internal, t.err, "encode a live query message for another node")
@@ -114,8 +107,8 @@ func (t *teller) flush() error {
 	return t.send(&remote.Step{Data: data})
 }
 
-// push adds a message with the values of its rows.
-func (t *teller) push(s *told, rows ...[][]value.Value) {
+// push buffers a header and the values of its rows.
+func (t *messageEncoder) push(s *messageHeader, rows ...[][]value.Value) {
 	w := fields.Writer(t.data)
 	fields.Group(w, func(w *fields.Codec) {
 		s.fields(w)
@@ -136,30 +129,27 @@ func appendRows(dst []byte, lists [][][]value.Value) []byte {
 	return dst
 }
 
-// add has a message go with the next flush. columns are those of a batch.
-func (t *teller) add(m live.Message, columns []result.Column) {
-	var s told
+// add buffers m for the next flush. columns is used only if m is a batch.
+func (t *messageEncoder) add(m live.Message, columns []result.Column) {
+	var s messageHeader
 	var rows, old [][]value.Value
 	switch m := m.(type) {
 	case live.Ack:
-		s = told{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
+		s = messageHeader{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
 			BatchSize: m.BatchSize, Omitted: m.OmittedGroups}
 		t.describe(&s, m.Columns)
 	case live.Schema:
-		s = told{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
+		s = messageHeader{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
 		t.describe(&s, m.Columns)
 	case live.Batch:
-		s = told{Kind: kindBatch, Num: m.Num, More: m.HasMore, Status: m.Status, Seq: m.LastSeq,
+		s = messageHeader{Kind: kindBatch, Num: m.Num, More: m.HasMore, Status: m.Status, Seq: m.LastSeq,
 			Groups: m.Groups}
 		t.describe(&s, columns)
 		rows = m.Rows
 	case live.Changed:
-		s = told{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
-			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old)}
-		if m.Append != nil {
-			a := appended(*m.Append)
-			s.Append = &a
-		}
+		s = messageHeader{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
+			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old),
+			Append: m.Append}
 		if rows, old = m.Rows, m.Old; len(rows) > 0 {
 			t.describe(&s, m.Columns)
 		}
@@ -167,20 +157,20 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 			s.OldColumns = columnsOf(m.OldColumns)
 		}
 	case live.Progress:
-		s = told{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
+		s = messageHeader{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
 			Omitted: m.OmittedGroups}
 	case live.Resync:
-		s = told{Kind: kindResync, Reason: string(m.Reason)}
+		s = messageHeader{Kind: kindResync, Reason: string(m.Reason)}
 	case live.Ended:
-		s = told{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
+		s = messageHeader{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
 			Error: detail.Encode(m.Err)}
 	}
 	s.Rows = len(rows)
 	t.push(&s, rows, old)
 }
 
-// describe adds the columns to a message, unless the other node has them.
-func (t *teller) describe(s *told, columns []result.Column) {
+// describe sets s.Columns, unless they equal the last columns sent.
+func (t *messageEncoder) describe(s *messageHeader, columns []result.Column) {
 	same := len(columns) == len(t.columns) && len(columns) > 0 && &columns[0] == &t.columns[0]
 	if !same && !slices.Equal(columns, t.columns) {
 		s.Columns = columnsOf(columns)
@@ -188,77 +178,88 @@ func (t *teller) describe(s *told, columns []result.Column) {
 	t.columns = columns
 }
 
-// hearer reads what a teller sends.
-type hearer struct {
-	shared  *sharedChanges // may be nil
+// messageDecoder decodes the steps that a messageEncoder sends.
+type messageDecoder struct {
+	shared  *sharedChanges // cache of decoded changes; may be nil
 	state   decodingState
 	columns []result.Column
 	data    *serde.Values
 }
 
-// read passes on the messages of a step, in order: those that it has decoded in full to change, and
-// the rest to other, which must call h.message for any that may have rows.
-func (h *hearer) read(s *remote.Step, change func(live.Message), other func(*told) error) error {
+// deliver passes a step's messages to l. of creates the More for Listener.Opened.
+func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
+	var msgs []live.Message
 	for rest := s.Data; len(rest) > 0; {
 		var message []byte
 		var err error
 		r := fields.Reader(rest)
 		fields.Bytes(r, &message)
 		if rest, err = r.Result(); err == nil {
-			err = h.readBinary(message, change, other)
+			msgs, err = h.decode(msgs, message, l, of)
 		}
 		if err != nil {
 			return fmt.Errorf("decode a live query message: %w", err)
 		}
 	}
+	if len(msgs) > 0 {
+		l.Told(len(s.Data)+len(msgs)*messageOverhead, msgs...)
+	}
 	return nil
 }
 
-func (h *hearer) readBinary(
-	message []byte, change func(live.Message), other func(*told) error,
-) error {
+// decode appends one message to msgs, or calls l if it is kindOpened or kindAsk.
+func (h *messageDecoder) decode(
+	msgs []live.Message, message []byte, l Listener, of func(ident.LiveID) More,
+) ([]live.Message, error) {
 	slot, before := h.shared.slot(message), h.state
 	if slot != nil {
 		if c := slot.Load(); c != nil && c.before == before && c.message == string(message) {
 			h.state, h.columns = c.after, c.columns
-			change(live.Changed{Event: c.event})
-			return nil
+			return append(msgs, live.Changed{Event: c.event}), nil
 		}
 	}
-	t, r := new(told), fields.Reader(message)
+	t, r := new(messageHeader), fields.Reader(message)
 	t.fields(r)
 	values, err := r.Result()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(t.Columns) > 0 {
 		w := fields.Writer(nil)
 		fields.List(w, &t.Columns, columnFields)
 		encoded, err := w.Result()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		h.state.columns, h.columns = unique.Make(string(encoded)), resultColumns(t.Columns)
-		t.Columns = nil
 	}
-	if h.data = serde.NewValues(values); t.Kind != kindChange {
-		return other(t)
+	switch t.Kind {
+	case kindOpened:
+		info := live.Info{ID: t.ID, User: t.User, Table: t.Table, Created: t.Created}
+		l.Opened(info, t.Shard, of(t.ID))
+		return msgs, nil
+	case kindAsk:
+		l.Asked()
+		return msgs, nil
 	}
+	h.data = serde.NewValues(values)
 	m, err := h.message(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if change(m); slot != nil {
+	if _, toStream := l.(*stream); toStream && t.Kind == kindBatch {
+		m = batchWithColumns{m.(live.Batch), h.columns}
+	} else if t.Kind == kindChange && slot != nil {
 		slot.Store(&sharedChange{message: string(message), before: before, after: h.state,
 			columns: h.columns, event: m.(live.Changed).Event})
 	}
-	return nil
+	return append(msgs, m), nil
 }
 
-var errNoMessage = errors.New("unknown kind of live query message")
+var errUnknownKind = errors.New("unknown kind of live query message")
 
-// message returns a message that read has returned; it is called for each, in order.
-func (h *hearer) message(s *told) (live.Message, error) {
+// message builds the live.Message for the header that was just read.
+func (h *messageDecoder) message(s *messageHeader) (live.Message, error) {
 	rows, err := h.rows(s.Rows, len(h.columns))
 	if err != nil {
 		return nil, err
@@ -286,20 +287,16 @@ func (h *hearer) message(s *told) (live.Message, error) {
 		}
 		return e, nil
 	}
-	return nil, errNoMessage
+	return nil, errUnknownKind
 }
 
-func (h *hearer) change(s *told, rows [][]value.Value) (live.Message, error) {
+func (h *messageDecoder) change(s *messageHeader, rows [][]value.Value) (live.Message, error) {
 	e := &live.Event{
 		Type: s.Type, Reason: live.MatchReason(s.Reason), Rows: rows, Ordered: s.Ordered,
-		Position: s.Position, Seq: s.Seq, Commit: s.Commit,
+		Position: s.Position, Seq: s.Seq, Commit: s.Commit, Append: s.Append,
 	}
 	if len(rows) > 0 {
 		e.Columns = h.columns
-	}
-	if s.Append != nil {
-		a := live.Append(*s.Append)
-		e.Append = &a
 	}
 	if !s.Step {
 		e.OfRow()
@@ -310,7 +307,7 @@ func (h *hearer) change(s *told, rows [][]value.Value) (live.Message, error) {
 	return live.Changed{Event: e}, err
 }
 
-func (h *hearer) rows(n, width int) (rows [][]value.Value, err error) {
+func (h *messageDecoder) rows(n, width int) (rows [][]value.Value, err error) {
 	if n > 0 && width == 0 {
 		return nil, errors.New("rows have no columns")
 	}

@@ -22,15 +22,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
-// funcRequest is the name of the call that runs a request, or a part of one. Its data are the
-// binary arguments, and then for each statement its text, its number of parameters and those.
+// funcRequest is the call that runs a request, or a part of one. Its data is the binary
+// requestArgs, and then each statement's text, parameter count and parameters.
 const funcRequest = "request"
 
-// funcRun is funcRequest with arguments and results in JSON. Hosted sessions use this form.
+// funcRun is funcRequest with arguments and results in JSON, for hosted sessions.
 const funcRun = "run"
 
-// asked are the arguments of funcRequest and funcRun.
-type asked struct {
+// requestArgs are the arguments of funcRequest and funcRun; see exec.Request.
+type requestArgs struct {
 	Identity   session.Identity      `json:"identity"`
 	Remote     string                `json:"remote,omitempty"`
 	Namespace  ident.NamespaceID     `json:"namespace,omitempty"`
@@ -48,16 +48,17 @@ type asked struct {
 	Called     string                `json:"called,omitempty"`
 	MySQL      *mysqlSession         `json:"mysql,omitempty"`
 	Progress   *sessionwire.Progress `json:"progress,omitempty"`
-	// IDs has the indexes of the parameters that are ids, counted over all statements.
+	// IDs has the indexes, across all statements, of the parameters that are user or
+	// group ids. The encoding of values does not preserve that mark.
 	IDs []int `json:"ids,omitempty"`
 
 	Label  string `json:"label,omitempty"`
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// callOf returns the call of funcRequest or funcRun for a request.
-func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
-	a := asked{
+// requestCall encodes req as a call of name, which is funcRequest or funcRun.
+func requestCall(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
+	a := requestArgs{
 		Identity: id, Remote: req.Remote, Namespace: req.Namespace, RequestID: req.RequestID,
 		MinSeq: req.MinSeq, Retry: req.Retry, JSONParams: req.JSONParams, Batch: len(req.Batch) > 0,
 		Atomic: req.Atomic, OneRead: req.OneRead, Shard: req.Shard, Attached: req.Attached,
@@ -65,7 +66,7 @@ func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call
 		IDs: idIndexes(req), Progress: req.Progress, Label: req.Label, DryRun: req.DryRun,
 	}
 	if c = (&remote.Call{Func: name}); name == funcRequest {
-		w := fields.Writer(make([]byte, 0, usualCall))
+		w := fields.Writer(make([]byte, 0, typicalCallBytes))
 		a.fields(w)
 		c.Data, err = w.Result()
 	} else {
@@ -83,8 +84,8 @@ func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call
 	return c, nil
 }
 
-// usualCall is a size in bytes that the data of most requests stay below.
-const usualCall = 512
+// typicalCallBytes is the initial buffer size for encoding a request.
+const typicalCallBytes = 512
 
 func idIndexes(req *exec.Request) (indexes []int) {
 	n := 0
@@ -102,7 +103,7 @@ func idIndexes(req *exec.Request) (indexes []int) {
 	return indexes
 }
 
-// markIDs is the inverse of idIndexes.
+// markIDs marks the parameters at indexes as ids again; see requestArgs.IDs.
 func markIDs(queries []exec.Query, indexes []int) {
 	n := 0
 	for _, q := range queries {
@@ -124,8 +125,8 @@ func appendQuery(dst []byte, sql string, params []value.Value) []byte {
 	return dst
 }
 
-// read returns what a call asks for.
-func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
+// decodeRequest is the inverse of requestCall.
+func decodeRequest(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	a, queries, err := readArguments(c)
 	if err != nil {
 		return id, req, malformed(err)
@@ -153,9 +154,9 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	return a.Identity, req, nil
 }
 
-func readArguments(c *remote.Call) (a asked, queries []byte, err error) {
+func readArguments(c *remote.Call) (a requestArgs, queries []byte, err error) {
 	if c.Func != funcRequest {
-		var args asked // on the heap
+		var args requestArgs // separate from a, so that only this path allocates
 		err = json.Unmarshal(c.Args, &args)
 		return args, c.Data, err
 	}
@@ -186,62 +187,72 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 	return q, err
 }
 
-// keptAnswer is how much of an answer is read before any of it is told, in bytes. A node that
-// goes away before the end of a short one leaves nothing behind, and another is asked.
-const keptAnswer = 1 << 20
+// bufferedResponseBytes is how much of a response is buffered before the sink
+// receives any of it. A node that is lost before then leaves no partial results, so
+// a repeatable request can still go to another node.
+const bufferedResponseBytes = 1 << 20
 
-// call has a node run the request. It returns errUnknown if the node lacks funcRequest.
-func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	c, err := callOf(funcRequest, t.id, &t.req)
+// call runs the request on n, and passes the results to the sink. It declines with
+// errUnknownCall if n lacks funcRequest.
+func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) {
+	c, err := requestCall(funcRequest, fw.id, &fw.req)
 	if err != nil {
-		return true, err
+		return finished, err
 	}
-	req := t.req
+	req := fw.req
 	c.Repeatable = func() bool { return onlyReads(&req) }
-	var lost error
-	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = t.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {
+	a, stop := fw.r.startCall(ctx, n, c)
+	defer stop()
+	for size := 0; size < bufferedResponseBytes; {
+		s, ok := a.next()
+		switch {
+		case !ok && isUnknownCall(a.callErr):
+			return declined, errUnknownCall
+		case !ok:
+			return outcomeOf(false, a.callErr), whyLost(a.callErr)
+		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
+			s.Error.Code == fault.Unsupported: // a node that has funcRequest always sends data
+			a.next()
+			return declined, errUnknownCall
+		}
+		a.buffered = append(a.buffered, s)
+		size += len(s.Data)
+		if s.Done || s.Error != nil || fw.req.OneRead {
+			break
+		}
+	}
+	err = a.deliver(fw.deliver)
+	if a.atEnd {
+		a.next() // drain the response, so that its connection can be reused
+	}
+	if e := a.header.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != fw.req.Shard {
+		fw.neededShard = e.Shard
+	}
+	if e := a.updateProgress(fw.req.Progress); e != nil && err == nil {
+		return handedBack, e
+	}
+	_, notRun := errors.AsType[*remote.Untouched](err)
+	return outcomeOf(!notRun, err), err
+}
+
+// startCall returns a reader for the response to c, which is sent at the first
+// read. The caller must call stop.
+func (r *Router) startCall(ctx context.Context, to cluster.Node, c *remote.Call) (
+	a *responseReader, stop func(),
+) {
+	a = &responseReader{binary: c.Func == funcRequest}
+	a.next, stop = iter.Pull(func(yield func(*remote.Step) bool) {
+		a.callErr = r.opts.Wire.Call(ctx, to, c, func(s *remote.Step) error {
 			if !yield(s) {
-				return errEnough
+				return errStopReading
 			}
 			return nil
 		})
 	})
-	defer stop()
-	a := &answer{next: next, binary: true}
-	for size := 0; size < keptAnswer; {
-		s, ok := next()
-		switch {
-		case !ok && unknown(lost):
-			return false, errUnknown
-		case !ok:
-			return false, whyLost(lost)
-		case len(s.Data) == 0 && len(a.kept) == 0 && s.Error != nil &&
-			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
-			next()
-			return false, errUnknown
-		}
-		a.kept = append(a.kept, s)
-		size += len(s.Data)
-		if s.Done || s.Error != nil || t.req.OneRead {
-			break
-		}
-	}
-	err = a.tell(t.take)
-	if a.ends {
-		next() // reads the end of the answer, so that its connection is used again
-	}
-	if e := a.part.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != t.req.Shard {
-		t.needed = e.Shard
-	}
-	if e := a.updateProgress(t.req.Progress); e != nil && err == nil {
-		return true, e
-	}
-	var untouched *remote.Untouched
-	return !errors.As(err, &untouched), err
+	return a, stop
 }
 
-var errEnough = errors.New("the caller stopped reading the response")
+var errStopReading = errors.New("the caller stopped reading the response")
 
 func whyLost(err error) error {
 	if err == nil {
@@ -250,79 +261,81 @@ func whyLost(err error) error {
 	return err
 }
 
-// errCut is the outcome of a request whose answer was told in part.
-var errCut = fault.New(fault.ForwardFailed, "the response from another node was incomplete; send "+
-	"the statement again, which is safe for a write only if it has a request_id")
+// errIncomplete reports a response that broke off after delivery had begun.
+var errIncomplete = fault.New(fault.ForwardFailed, "the response from another node was "+
+	"incomplete; send the statement again, which is safe for a write only if it has a request_id")
 
-// answer are the steps of a call.
-type answer struct {
-	binary bool // the call is of funcRequest
+// responseReader decodes the steps (chunks) of a response into results.
+type responseReader struct {
+	binary bool // the call is funcRequest, not its JSON form
 
-	kept []*remote.Step
-	next func() (*remote.Step, bool)
-	part part  // of the present step
-	last error // of the request, behind the present step
-	ends bool  // there is no further step
-	data *serde.Values
+	callErr  error // returned by Wire.Call; set once next has returned false
+	buffered []*remote.Step
+	next     func() (*remote.Step, bool)
+	header   stepHeader // of the current step
+	finalErr error      // the request's error, if the current step is the last
+	atEnd    bool       // the current step is the last
+	data     *serde.Values
 }
 
-// step goes on to the next step.
-func (a *answer) step() error {
+// step advances to the next step of the response.
+func (a *responseReader) step() error {
 	var s *remote.Step
-	if len(a.kept) > 0 {
-		s, a.kept[0] = a.kept[0], nil
-		a.kept = a.kept[1:]
+	if len(a.buffered) > 0 {
+		s, a.buffered[0] = a.buffered[0], nil
+		a.buffered = a.buffered[1:]
 	} else if next, ok := a.next(); ok {
 		s = next
 	} else {
-		return errCut
+		return errIncomplete
 	}
 	if err := a.decode(s); err != nil {
 		return fault.Wrap(fault.Internal, err, "read the response from another node")
 	}
-	a.ends = s.Done || s.Error != nil
+	a.atEnd = s.Done || s.Error != nil
 	switch {
 	case s.Error == nil:
-	case a.part.Untouched:
-		a.last = &remote.Untouched{Err: detail.Decode(s.Error)}
+	case a.header.Untouched:
+		a.finalErr = &remote.Untouched{Err: detail.Decode(s.Error)}
 	default:
-		a.last = detail.Decode(s.Error).WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
+		a.finalErr = detail.Decode(s.Error).WithMySQL(a.header.MySQL).
+			WithMySQLMessage(a.header.MySQLMessage)
 	}
 	return nil
 }
 
-func (a *answer) decode(s *remote.Step) (err error) {
-	a.part = part{}
+func (a *responseReader) decode(s *remote.Step) (err error) {
+	a.header = stepHeader{}
 	values := s.Data
 	if a.binary {
 		r := fields.Reader(s.Data)
-		a.part.fields(r)
+		a.header.fields(r)
 		values, err = r.Result()
 	} else if s.Value != nil {
-		err = json.Unmarshal(s.Value, &a.part)
+		err = json.Unmarshal(s.Value, &a.header)
 	}
 	a.data = serde.NewValues(values)
 	return err
 }
 
-// updateProgress copies the progress from the last step, if both have one. It returns the place
-// where the rest of the request has to run, or nil.
-func (a *answer) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
-	if p != nil && a.part.Progress != nil {
-		*p = *a.part.Progress
+// updateProgress copies the last step's progress into p, if both exist. It returns
+// where the rest of the request must run, or nil if nothing was handed back.
+func (a *responseReader) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
+	if p != nil && a.header.Progress != nil {
+		*p = *a.header.Progress
 		e, p.Elsewhere = p.Elsewhere, nil
 	}
 	return e
 }
 
-// tell gives sink all results, and returns the outcome.
-func (a *answer) tell(sink exec.Sink) error {
-	for !a.ends {
+// deliver passes all results to sink, and returns the request's error.
+func (a *responseReader) deliver(sink exec.Sink) error {
+	for !a.atEnd {
 		if err := a.step(); err != nil {
 			return err
 		}
-		head := a.part.Result
-		if head == nil { // rows that nobody has read, or the end
+		head := a.header.Result
+		if head == nil { // rows that the sink left unread, or the final step
 			continue
 		}
 		res := head.result()
@@ -333,26 +346,25 @@ func (a *answer) tell(sink exec.Sink) error {
 			return err
 		}
 	}
-	return a.last
+	return a.finalErr
 }
 
-// rows are those of a result, as they come.
+// rows iterates over a result's rows as they arrive. It implements sqlengine.Rows.
 type rows struct {
-	a      *answer
+	a      *responseReader
 	result *exec.Result
 	row    []value.Value
 }
 
-// Next implements sqlengine.Rows.
 func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	a := r.a
 	for !a.data.More() {
 		switch {
-		case a.part.Last:
-			r.result.Warnings, a.part.Warnings = append(r.result.Warnings, a.part.Warnings...), nil
+		case a.header.Last:
+			r.result.Warnings, a.header.Warnings = append(r.result.Warnings, a.header.Warnings...), nil
 			return nil, io.EOF
-		case a.ends: // in the middle of the rows
-			return nil, a.last
+		case a.atEnd: // the request failed before the last row
+			return nil, a.finalErr
 		}
 		if err := a.step(); err != nil {
 			if ctx.Err() != nil {
@@ -371,5 +383,4 @@ func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	return r.row, nil
 }
 
-// Close implements sqlengine.Rows.
 func (r *rows) Close() error { return nil }
