@@ -128,6 +128,41 @@ func TestFlush_TakesOnlyIdleRows(t *testing.T) {
 	b.autoFlush(1000, 1, 0)
 }
 
+func TestFlush_CountsEveryWayToRead(t *testing.T) {
+	t.Parallel()
+	now, move := enginetest.Clock(time.Now())
+	b := open(t, "", engine.Options{Storage: engine.Memory, Now: now, Shards: 1, Flush: flush.Policy{KeepRows: -1, IdleTime: -1}})
+	b.Chat()
+	const page = " WHERE conversation = 1 AND id > 5 ORDER BY id LIMIT 5"
+	watch := func(sql string) func(engine.Identity) {
+		return func(id engine.Identity) {
+			for _, err := range b.DB.Watch(t.Context(), id, sql) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				break
+			}
+		}
+	}
+	ways := map[ident.UserID]func(engine.Identity){
+		"unread":   func(engine.Identity) {},
+		"live_key": watch("SELECT content FROM chat.messages WHERE conversation = 1 AND id = 5"),
+		"window":   watch("SELECT content FROM chat.messages" + page),
+		"all_owners": func(id engine.Identity) {
+			b.Run(root, "SELECT content FROM chat.*.messages WHERE _owner = $1 AND conversation = 1 AND id = 5", string(id.Caller))
+		},
+	}
+	for name := range ways {
+		b.Fill(engine.Identity{Caller: name, Role: ident.RoleUser}, 0, 1200)
+	}
+	b.autoFlush(0, 0, 0)
+	b.watch(move, 90*time.Hour, 0, 0)
+	for name, read := range ways {
+		read(engine.Identity{Caller: name, Role: ident.RoleUser})
+	}
+	b.watch(move, 90*time.Hour, 1000, 1)
+}
+
 func TestFlush_KeepsNothingByDefaultWithOwnOptions(t *testing.T) {
 	t.Parallel()
 	for _, option := range []string{"FLUSH_POLICY = 'rows:5000'", "FLUSH_POLICY = 'keep:0'", "USE_USER_STORAGE = TRUE"} {

@@ -12,8 +12,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -174,3 +176,9 @@ func (e *Engine) storageOfJob(kind string, table ident.TableID) ident.StorageID 
 	}
 	return t.Storage
 }
+
+// liveCold reads cold rows for live queries, and makes their reads count as use.
+type liveCold struct{ *reading.Live }
+
+// RowUse implements rowuse.Source.
+func (c liveCold) RowUse() *rowuse.Tracker { return c.Cold.(rowuse.Source).RowUse() }

@@ -49,7 +49,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	}
 	o := e.opts.Live
 	e.source = &reading.Live{DB: e.db, Machine: e.machine, Logger: e.opts.Logger}
-	o.Source, o.Cold, o.Now, o.Node = e.source, e.source, e.clock.Time, e.self.Node
+	o.Source, o.Cold, o.Now, o.Node = e.source, liveCold{e.source}, e.clock.Time, e.self.Node
 	o.Memory = e.memory
 	e.groupWatch = groupwatch.New(e.db)
 	o.Source = e.groupWatch.Source(o.Source)

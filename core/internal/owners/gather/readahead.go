@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
+	"github.com/kalamdb/kalamdb-go/internal/records/rowuse"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -16,6 +17,7 @@ import (
 type cachingCold interface {
 	table.Cold
 	table.BlockCache
+	rowuse.Source
 }
 
 // walkCold reads the cold rows of a walk, and loads those of its next owners along with them.
