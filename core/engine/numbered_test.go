@@ -62,6 +62,20 @@ func TestNumbered_retryAfterAWeek(t *testing.T) {
 	f.Want(ana, "6", "SELECT COUNT(*) FROM app.t")
 }
 
+func TestNumbered_writeForAllOwners(t *testing.T) {
+	t.Parallel()
+	f, move := numberedFixture(t)
+	f.Run(root, "CREATE USER 'alice'")
+	const insert = "INSERT INTO app.*.t (_owner, n) VALUES ('alice', NULL)"
+	sendNumbered(t, f.DB, root, "all", 5, insert, "")
+	sendNumbered(t, f.DB, root, "all", 5, insert, "")
+	sendNumbered(t, f.DB, root, "all", 4, insert, fault.InvalidParameter)
+	move(week)
+	sendNumbered(t, f.DB, root, "all", 5, insert, fault.AlreadyApplied)
+	sendNumbered(t, f.DB, root, "all", 6, insert, "")
+	f.Want(alice, "2", "SELECT COUNT(*) FROM app.t")
+}
+
 func TestNumbered_keepsTheLatestClients(t *testing.T) {
 	t.Parallel()
 	f, move := numberedFixture(t)

@@ -106,6 +106,18 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		defer release()
 		identified = request.Command()
 	}
+	// The job's record identifies a retry only until it expires, so a client's number is stored as
+	// well. It is under the negated statement number, where tryWrite does not look for a result.
+	var numbered *commit.Request
+	if r.numbered() {
+		var err error
+		if numbered, err = r.requestAt(-r.number); err != nil {
+			return nil, err
+		}
+		if _, _, err = r.x.Commits.RecallChange(numbered); err != nil {
+			return nil, err
+		}
+	}
 	kind := bulk.Insert
 	switch r.st.Kind {
 	case dialect.Update:
@@ -139,6 +151,9 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		JSONParams: r.req.JSONParams, Source: owners.jobSource, TimeZone: zone, Collation: collation,
 		Now: now, WithDropped: isMigration(r.id, r.req),
 	}, identified)
+	if err == nil && numbered != nil {
+		err = r.x.Commits.RecordChange(ctx, numbered, "{}")
+	}
 	if err == nil && kind == bulk.Insert && owners.jobSource.Table == 0 {
 		// Without a source table the job is short, and scripts expect to see its rows at once.
 		fair.Pause(ctx)

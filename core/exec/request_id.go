@@ -22,7 +22,10 @@ import (
 // request returns the key and fingerprint under which the statement's result is
 // recorded, so that a repeated request gets the same result. It returns nil if
 // there is no request id.
-func (r *run) request() (*commit.Request, error) {
+func (r *run) request() (*commit.Request, error) { return r.requestAt(r.number) }
+
+// requestAt is request, for the statement with the given number.
+func (r *run) requestAt(number int) (*commit.Request, error) {
 	if r.req.RequestID == "" {
 		return nil, nil
 	}
@@ -37,7 +40,7 @@ func (r *run) request() (*commit.Request, error) {
 		buf = append(buf, 0)
 	}
 	buf = append(buf, r.id.Group...)
-	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
+	request := commit.NewRequest(r.recordID(r.id.As, number), buf)
 	request.Depth, request.Numbered = cmp.Or(r.req.Depth, r.importDepth()), r.numbered()
 	return request, nil
 }
