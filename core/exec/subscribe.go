@@ -282,7 +282,7 @@ func (x *Executor) tableChange(t *ddl.Table) live.EndReason {
 	now, err := tables.Table(t.Namespace, string(t.Name))
 	switch {
 	case err != nil:
-		if _, renamed := tables.TableByID(t.ID); renamed {
+		if def, ok := tables.TableByID(t.ID); ok && def.State == ddl.Ready { // it was renamed
 			return live.SchemaChanged
 		}
 		return live.TableDropped
