@@ -328,7 +328,8 @@ func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	case err == nil:
 		f.source, f.reopening = source, false
 	default:
-		f.reopening, f.end = false, &live.Ended{Reason: why, Err: err, Cursor: known.Cursor}
+		f.reopening = false
+		f.end = &live.Ended{Reason: why, Err: err, Cursor: known.Cursor, Groups: known.Groups}
 		switch {
 		case f.r.ctx.Err() != nil:
 			f.end.Reason, f.end.Err = live.ShuttingDown, nil
@@ -390,7 +391,9 @@ func (f *follower) Close(why live.EndReason) {
 	source, wasReopening := f.source, f.reopening && f.closeReason == ""
 	f.closeReason = cmp.Or(f.closeReason, why)
 	if wasReopening {
-		f.reopening, f.end = false, &live.Ended{Reason: why, Cursor: source.Known().Cursor}
+		known := source.Known()
+		f.reopening = false
+		f.end = &live.Ended{Reason: why, Cursor: known.Cursor, Groups: known.Groups}
 	}
 	f.mu.Unlock()
 	source.Close(why)

@@ -365,6 +365,9 @@ func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
 		case overloaded, unreached, lost:
 			last = err
 		}
+		if e.Node != 0 && fault.Is(last, fault.RateLimitExceeded) {
+			return fw.r.unanswered(last)
+		}
 		if e.Node != 0 {
 			return fw.r.unanswered(fault.New(fault.ForwardFailed,
 				"node %d, which must run this request, is not responding; its work may have "+
