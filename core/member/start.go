@@ -37,7 +37,9 @@ func Await(ctx context.Context, log replica.Log, logger *slog.Logger) error {
 		if time.Since(told) >= startTell {
 			told = time.Now()
 			leader, _ := log.Leader(ident.SystemShard)
-			logger.Info("waiting for a majority of the system shard's replicas", "leader", leader)
+			logger.Info("waiting for a majority of the system shard's replicas; a node that is new "+
+				"to an existing cluster must first start with cluster.join and an empty data directory",
+				"leader", leader)
 		}
 		_ = retry.Sleep(ctx, startLook) // the next round reports that ctx has ended
 	}

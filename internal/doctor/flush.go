@@ -67,5 +67,6 @@ func rowsInUse(ctx context.Context, s *Server) ([]Finding, error) {
 			units.Count(len(tables), "table") + ", such as " + tables[0][0] + "." + tables[0][1] +
 			". Random reads of a large table then cost many times as much.",
 		Do: `Set flush.idle_time to "168h", or to "0s" if a program expects recent rows in the ` +
-			"files. See docs/operate/storage.md#idle-rows."}}, nil
+			"files. Rows that are cold already stay so until they are written. " +
+			"See docs/operate/storage.md#idle-rows."}}, nil
 }
