@@ -4,16 +4,20 @@ package route
 //
 // This is the one description of a write's whole path, for an INSERT outside a
 // transaction. UPDATE and DELETE take the same path. A transaction collects the
-// plans of its statements, and takes steps 4 to 7 at COMMIT.
+// plans of its statements in one node's memory, and takes steps 4 to 7 at COMMIT;
+// core/replica/coordinator.go explains those that span shards.
+//
+// A client may give a request a unique request id, as our clients always do. It
+// can then safely send the same request again, to any node.
 //
 // # Steps
 //
 //  1. Route ([Router.Run]). The request runs on the node that received it, if
-//     that node has a replica of the owner's shard. Otherwise it is forwarded to
-//     a node that has one. That node need not be the shard's leader.
+//     that node has a replica of the rows' shard, and is otherwise forwarded to one
+//     that has. This executing node may be the shard's leader or a follower.
 //  2. Read (reading.Reader.Read). The node takes a snapshot. In a cluster, it
-//     first waits until it has every acknowledged write, unless step 6 checks
-//     all that the plan will rely on.
+//     first waits until it has every acknowledged write. A simple write skips the
+//     wait, since step 6 checks its rows; if its plan fails, it waits and tries again.
 //  3. Plan (core/exec). If the snapshot has a record of the request id, the
 //     recorded result is returned. Otherwise the query engine computes the new
 //     rows, with their defaults, times and random values. It takes no locks.
@@ -25,45 +29,45 @@ package route
 //     which is committed once a majority of the replicas has it on disk.
 //  6. Apply (core/apply). Every replica checks the request id and the
 //     conditions, and then writes the whole command in one batch, or nothing.
-//  7. Respond. Once the node of step 1 has applied the command, the client
+//  7. Respond. Once the executing node has applied the command, the client
 //     gets the result. Live queries and flows read the change from then on.
 //
 // # Invariants
 //
 //   - Only step 6 changes data. A statement that has not reached step 5, or whose
-//     command was refused, has had no effect, and may be planned again.
-//   - Step 6 is deterministic: it depends on the shard's log alone, so all
-//     replicas accept or refuse the same commands.
+//     command was refused, has changed no rows, and may be planned again.
+//   - Step 6 is deterministic: it depends on the shard's log alone, even for the
+//     time, so all replicas accept or refuse the same commands.
 //   - A write is acknowledged, and visible, only after it is durable. (One server
 //     with storage.durability = "interval" gives this up for speed.)
 //   - A request id is stored in the same batch as its rows, for at least a day.
-//     A second copy of the request writes nothing, and gets the first result.
-//   - A Raft entry has a ticket (apply.Ticket), which the shard remembers. A
-//     second copy of the entry is skipped, with or without a request id.
-//   - If the outcome is unknown, the server repeats a write only under its
-//     request id or its ticket. Otherwise the error says that it may have committed.
+//     Any later copy of the request writes nothing, and gets the recorded result.
+//   - Each proposal becomes a Raft entry with a new ticket (apply.Ticket). A second
+//     copy of that entry is skipped, with or without a request id.
+//   - While an outcome is unknown, the server resends only the same entry, or a
+//     request with an id. If it gives up, the error says that the write may commit.
 //
 // # Retries
 //
-// Seven loops can repeat an INSERT. Each runs inside the one above it, except
-// that Propose follows Read. All but the first end with the statement's time
-// limit (limits.statement_timeout, 30 s).
+// Seven loops above the log can repeat an INSERT. The first six are nested in this
+// order, and writeInTurn calls Propose after Read. The numbers are upper limits, and
+// on the executing node limits.statement_timeout (30 s) bounds them all.
 //
-//	Router.Run tries the other replicas, for cluster.forward_timeout (10 s).
+//	Router.Run looks for a replica that accepts, for cluster.forward_timeout (10 s).
 //	  This is safe if a node has refused the request or never received it. If the
 //	  connection broke later, only reads and requests with an id are sent again.
 //	run.doWithin waits up to 10 s for a migration that has locked the table. It
-//	  also runs the statement again after a split has moved the rows (8 times),
-//	  and once if this node's catalogue was old or lacked a table of files. This
-//	  is safe because each of these errors means that nothing was written.
-//	run.dispatchWithEmbeddings calls the models of EMBED, and runs the statement
-//	  again with their vectors (8 times). The earlier run stopped in step 3.
+//	  also runs the statement again after a split of the shard has moved the rows
+//	  (8 times), and once if this node's schema was old or lacked a table that is
+//	  created on first use. Each of these errors means that nothing was written.
+//	run.dispatchWithEmbeddings calls the models for the SQL function EMBED, and runs
+//	  the statement again with the vectors (8 times). The earlier run stopped in step 3.
 //	run.writeInTurn plans again after a condition has failed in step 6, which
 //	  wrote nothing. A statement that lost a race for a row queues for that row,
 //	  so it can't starve; other conflicts are retried 8 times.
 //	Reader.Read plans again, up to 16 times in all, if the plan needed a shard or
 //	  a schema that the snapshot had not waited for. Planning only reads.
-//	run.plan does that for a single server, once, if a table changed meanwhile.
+//	run.plan plans once more if a table changed meanwhile, only on a single server.
 //	replica.Propose proposes the same command again, for 9 s, while a split or an
 //	  unfinished cross-shard transaction blocks its rows. Step 6 has refused it.
 //
@@ -75,21 +79,23 @@ package route
 // An acknowledged write is on a majority of the replicas, so the next leader has
 // it. That leader is elected within about two seconds. For a write in progress:
 //
-//   - If the statement runs on a follower, the log itself proposes the same entry to
-//     the new leader (proposeUntilApplied in core/raft), and the ticket prevents a
-//     duplicate. The client only sees a delay. If no leader has committed it after
-//     cluster.quorum_timeout (5 s), the client gets NO_QUORUM, which says whether the
-//     write may still commit.
-//   - If it was forwarded to the leader, Router.Run sends it to another replica,
-//     provided that it has a request id. Without one, the client gets
-//     FORWARD_FAILED, and the write may or may not have committed.
-//   - If the client was connected to the leader, its connection breaks. It must
-//     send the request to another node with the same id, as our clients do.
+//   - If the executing node is a follower, its log proposes the same entry to the
+//     new leader (proposeUntilApplied in core/raft), and the ticket prevents a
+//     duplicate. The client only sees a delay. After cluster.quorum_timeout (5 s)
+//     without a leader it gets NO_QUORUM, whose message says if the write may commit.
+//   - If the leader was executing a forwarded request, Router.Run sends that to
+//     another replica, provided that it has a request id. Without one, the client
+//     gets FORWARD_FAILED, and the write may or may not have committed.
+//   - If the client was connected to the leader, its connection breaks, and the
+//     write may or may not have committed.
 //
-// The first copy of a request may still be on its way when the second one fails,
-// for example on a CHECK. That error is therefore recorded under the request id
-// (commit.Writer.Conclude), so the first copy can't commit after the client has
-// been told of a failure.
+// After any of these failures, the client sends the request again with the same
+// id. Without an id, it has to read the rows to learn whether the write happened.
+//
+// The first copy of a request may still be on its way when the second one fails for
+// good, for example on a CHECK. That error is therefore written to the log under the
+// request id (commit.Writer.Conclude). Whichever reaches the log first, the write
+// or the error, is the result of both copies.
 //
 // # The rejected design
 //
