@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -61,25 +62,26 @@ func (t *stream) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 			return e, false
 		}
 		a, ok = action.OfLogin(&entry)
-		e.causedBy = principal.Visitor
+		e.CausedBy = principal.Visitor
 	case catalog.KeptActions:
 		ok = c.Op == row.Insert && k.Decode(*c.New, &a) == nil
 	case catalog.KeptOpenRuns, catalog.KeptRuns:
 		var now, before run
 		if k.Decode(*c.New, &now) != nil ||
-			c.Old != nil && k.Decode(*c.Old, &before) == nil && before.State.ended() {
+			c.Old != nil && k.Decode(*c.Old, &before) == nil && before.State.Ended() {
 			return e, false
 		}
 		a, ok = now.action()
 		ok = ok && now.Flow != t.flowID && t.has(&now)
-		e.Depth, e.causedBy = now.Event.Depth+1, now.payerID()
+		e.Depth, e.CausedBy = now.Event.Depth+1, now.PayerID()
 	}
 	if !ok {
 		return e, false
 	}
 	e.Seq, e.Time, e.Action = c.Seq, c.Seq.Time().UTC(), a.Name
-	e.About = record{"object": cellOf(value.NewID(a.Object)),
-		"outcome": cellOf(value.NewText(a.Outcome)), "detail": cellOf(value.NewText(a.Detail))}
+	e.About = record{"object": flowrun.CellOf(value.NewID(a.Object)),
+		"outcome": flowrun.CellOf(value.NewText(a.Outcome)),
+		"detail":  flowrun.CellOf(value.NewText(a.Detail))}
 	return e, true
 }
 
@@ -88,6 +90,6 @@ func (t *stream) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 // rest may be about somebody who is erased later.
 func (r *run) action() (a action.Action, ok bool) {
 	return action.Action{Name: action.Flow, Object: r.Name, Outcome: string(r.State), Detail: r.ID},
-		r.State.ended() && r.Event.Action != action.Flow && !tooDeep(r.Event.Depth) &&
+		r.State.Ended() && r.Event.Action != action.Flow && !tooDeep(r.Event.Depth) &&
 			!r.endedBeforeRestore()
 }

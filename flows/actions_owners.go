@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/action"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -30,8 +31,9 @@ func (p *events) ownerAction(v *Version, c *feed.Change) (e event, ok bool, err 
 	if user == "" || err != nil {
 		return e, false, err
 	}
-	e.About = record{"object": cellOf(value.NewID(string(user))),
-		"outcome": cellOf(value.NewText(string(Completed))), "detail": cellOf(value.NewText(role))}
+	e.About = record{"object": flowrun.CellOf(value.NewID(string(user))),
+		"outcome": flowrun.CellOf(value.NewText(string(flowrun.Completed))),
+		"detail":  flowrun.CellOf(value.NewText(role))}
 	e.Depth, err = p.depthAt(c.Seq)
 	return e, err == nil, err
 }
@@ -62,7 +64,7 @@ func createdUser(c *feed.Change) (user ident.UserID, role string, err error) {
 
 // changedMember returns the user who has joined or left in a change, as e.Action asks, or
 // "". A group that is gone has no rows to run steps on, and the steps for an erased user would
-// store the id again. It sets e.causedBy.
+// store the id again. It sets e.CausedBy.
 func (p *events) changedMember(e *event, c *feed.Change) (
 	user ident.UserID, role string, err error,
 ) {
@@ -81,7 +83,7 @@ func (p *events) changedMember(e *event, c *feed.Change) (
 		return "", "", err
 	}
 	if op == row.Insert {
-		e.causedBy = m.By
+		e.CausedBy = m.By
 	}
 	if p.restored != nil { // the restore checks the group and the user
 		return m.User, string(m.Role), nil
@@ -102,9 +104,9 @@ func (p *events) changedMember(e *event, c *feed.Change) (
 
 // changeKey returns the key of the owner of the change that started a run. It is the key of the
 // run's owner, except that the rows of accounts have no owner.
-func (r *run) changeKey() ownerKey {
+func (r *run) changeKey() flowrun.OwnerKey {
 	if r.Event.Action == action.UserCreated {
-		return keyOf("")
+		return flowrun.KeyOf("")
 	}
 	return r.share.key
 }

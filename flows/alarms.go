@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // alarm says when a run that has a document goes on.
@@ -12,15 +13,15 @@ type alarm struct {
 	at    time.Time // zero for at once
 	seq   clock.Seq
 	run   string
-	owner ownerKey
+	owner flowrun.OwnerKey
 	bytes int // that the run takes in memory
 	index int // in the heap
 }
 
 // alarmOf returns the alarm that a run's state asks for.
 func alarmOf(r *run) *alarm {
-	a := &alarm{seq: r.Event.Seq, run: r.ID, owner: keyOf(r.Event.Owner), bytes: r.size()}
-	if r.State == Waiting && !r.hurried {
+	a := &alarm{seq: r.Event.Seq, run: r.ID, owner: flowrun.KeyOf(r.Event.Owner), bytes: r.Size()}
+	if r.State == flowrun.Waiting && !r.hurried {
 		a.at = r.Next
 	}
 	return a

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -30,19 +31,6 @@ import (
 //
 // See docs/adr/0126-tool-approvals.md.
 
-// approval is the latest request of a run for its user's consent. It is never changed in place,
-// since copies of the run share it.
-type approval struct {
-	ID      string    `json:"id"`   // the run's id, a dot and a random token
-	Call    string    `json:"call"` // see toolCallKey
-	Tool    string    `json:"tool"` // a hash of the tool's name and definition
-	Expires time.Time `json:"expires"`
-
-	Approved *bool  `json:"approved,omitempty"` // nil until there is a decision
-	Reason   string `json:"reason,omitempty"`   // why the call is not made
-	Request  string `json:"request,omitempty"`  // identifies the statement that decided
-}
-
 // The reasons for not making a call, which the model and the user both get.
 const (
 	reasonDenied   = "the user denied the call"
@@ -51,13 +39,6 @@ const (
 )
 
 const approvalTokenLength = 16
-
-func (a *approval) pending() bool { return a != nil && a.Approved == nil }
-
-func (a approval) denied(reason string) *approval {
-	a.Approved, a.Reason = new(false), reason
-	return &a
-}
 
 func (r *run) newApprovalID() string { return r.ID + "." + rand.Text()[:approvalTokenLength] }
 
@@ -84,7 +65,7 @@ func (g *generation) awaitApproval(ctx context.Context, tool ast.ProcedureRef,
 		}
 		err = g.requestApproval(ctx, tool, n, g.stream.Now().Add(timeout))
 	}
-	if err == nil && r.Approval.pending() {
+	if err == nil && r.Approval.Pending() {
 		err = g.takeDecision(ctx, tool, n)
 	}
 	if err != nil || *r.Approval.Approved {
@@ -120,7 +101,7 @@ func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef,
 	if err != nil {
 		return err
 	}
-	return g.storeApproval(ctx, n, &approval{ID: g.run.newApprovalID(), Call: g.toolCallKey(n),
+	return g.storeApproval(ctx, n, &flowrun.Approval{ID: g.run.newApprovalID(), Call: g.toolCallKey(n),
 		Tool: hash, Expires: expires.UTC()})
 }
 
@@ -129,13 +110,13 @@ func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef,
 func (g *generation) renewApproval(ctx context.Context) error {
 	t, r := g.stream, g.run
 	calls, n := g.pendingCalls()
-	if !r.Approval.pending() || n == len(calls) || g.Parts == "" {
+	if !r.Approval.Pending() || n == len(calls) || g.Parts == "" {
 		return nil
 	}
 	renewed := *r.Approval
 	if runOfApproval(renewed.ID) == r.ID {
 		cells, err := g.row.readColumns(ctx, g.Parts)
-		if err != nil || showsCall(cells[0].textual(), renewed.ID, calls[n]) {
+		if err != nil || showsCall(cells[0].Textual(), renewed.ID, calls[n]) {
 			return err
 		}
 		decided, err := t.readDecision(t.id, renewed.ID)
@@ -174,7 +155,7 @@ func (g *generation) takeDecision(ctx context.Context, tool ast.ProcedureRef, n 
 		if t.Now().Before(r.Approval.Expires) {
 			return t.nextPoll(r, r.Approval.Expires)
 		}
-		decided, err = t.insertDecision(ctx, t.id, r, r.Approval.denied(reasonExpired))
+		decided, err = t.insertDecision(ctx, t.id, r, r.Approval.Denied(reasonExpired))
 	}
 	if err != nil {
 		return err
@@ -183,15 +164,15 @@ func (g *generation) takeDecision(ctx context.Context, tool ast.ProcedureRef, n 
 		if hash, err := g.hashTool(ctx, tool); err != nil {
 			return err
 		} else if hash != decided.Tool {
-			decided = decided.denied(reasonReplaced)
+			decided = decided.Denied(reasonReplaced)
 		}
 	}
 	return g.storeApproval(ctx, n, decided)
 }
 
 // storeApproval makes the approval of call number n durable, and then shows it in the row.
-func (g *generation) storeApproval(ctx context.Context, n int, a *approval) error {
-	set := func(a *approval) {
+func (g *generation) storeApproval(ctx context.Context, n int, a *flowrun.Approval) error {
+	set := func(a *flowrun.Approval) {
 		g.stream.mu.Lock()
 		defer g.stream.mu.Unlock()
 		g.run.Approval = a

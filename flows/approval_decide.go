@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -42,7 +43,7 @@ func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideTo
 	if w, ok := c.Runner.(statementWriter); !ok || w.Depth() != 0 || c.Statement.As != "" {
 		return nil, errDecidesForUser
 	}
-	_, shard, _, ok := parseRunID(runOfApproval(n.ID))
+	runID, ok := flowrun.ParseID(runOfApproval(n.ID))
 	if !ok || len(n.ID) > maxApprovalIDBytes || !strings.Contains(n.ID, ".") {
 		return nil, errNoApproval(n.ID)
 	}
@@ -54,8 +55,8 @@ func (s *Service) decide(ctx context.Context, c *statement.Call, n *ast.DecideTo
 	if err != nil {
 		return nil, err
 	}
-	line, err := s.askRunShard(ctx, shard, question{Decide: &decisionRequest{ID: n.ID, Shown: n.Shown,
-		User: c.ID.User(), Approve: n.Approve, Request: cmp.Or(receipt, rand.Text())}},
+	line, err := s.askRunShard(ctx, runID.Shard, question{Decide: &decisionRequest{ID: n.ID,
+		Shown: n.Shown, User: c.ID.User(), Approve: n.Approve, Request: cmp.Or(receipt, rand.Text())}},
 		errNoApproval(n.ID))
 	return said("%s", line), err
 }
@@ -84,7 +85,7 @@ func (s *Service) decideHere(ctx context.Context, shard ident.ShardID, d *decisi
 
 // decideFirst is insertDecision for a statement, if the call is waiting for the statement's user.
 func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decisionRequest) (
-	*approval, error,
+	*flowrun.Approval, error,
 ) {
 	id := runOfApproval(d.ID)
 	_, f, err := s.one(shard, id)
@@ -95,7 +96,7 @@ func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decis
 	if err != nil {
 		return nil, err
 	}
-	if r == nil || r.State.ended() || r.askerID() != d.User || !r.Approval.pending() ||
+	if r == nil || r.State.Ended() || r.AskerID() != d.User || !r.Approval.Pending() ||
 		r.Approval.ID != d.ID || !s.Now().Before(r.Approval.Expires) {
 		return nil, errNoApproval(d.ID)
 	}
@@ -116,19 +117,21 @@ func (s *Service) decideFirst(ctx context.Context, shard ident.ShardID, d *decis
 }
 
 // decisionPage returns the name of the page with the decision on an approval.
-func decisionPage(id string) string { return strings.Replace(id, ".", pageInfix+"approval/", 1) }
+func decisionPage(id string) string {
+	return strings.Replace(id, ".", flowrun.PageInfix+"approval/", 1)
+}
 
 // readDecision returns the decision on an approval, or nil if there is none yet.
-func (s *Service) readDecision(shard ident.ShardID, id string) (*approval, error) {
+func (s *Service) readDecision(shard ident.ShardID, id string) (*flowrun.Approval, error) {
 	var page run
 	_, err := s.On(shard).Get(catalog.KeptOpenRuns, decisionPage(id), &page)
 	return page.Approval, err
 }
 
 // insertDecision stores a decision unless another came first, and returns the one that counts.
-func (s *Service) insertDecision(ctx context.Context, shard ident.ShardID, r *run, a *approval) (
-	first *approval, err error,
-) {
+func (s *Service) insertDecision(ctx context.Context, shard ident.ShardID, r *run,
+	a *flowrun.Approval,
+) (first *flowrun.Approval, err error) {
 	page := r.newPage(decisionPage(a.ID))
 	page.Approval = a
 	err = system.Retry(ctx, func() (err error) {

@@ -78,7 +78,7 @@ func (g *generation) checkShown(ctx context.Context, id session.Identity, d *dec
 		return err
 	}
 	cells, err := w.readColumns(ctx, g.Parts)
-	if err == nil && !showsCall(cells[0].textual(), d.ID, calls[n]) {
+	if err == nil && !showsCall(cells[0].Textual(), d.ID, calls[n]) {
 		return errRowGone
 	}
 	return err
@@ -96,7 +96,7 @@ func (s *Service) withdrawApproval(ctx context.Context, in ident.ShardID, r *run
 		return err
 	}
 	cells, err := w.readColumns(ctx, g.Parts)
-	if err != nil || !slices.ContainsFunc(parseParts(cells[0].textual()), func(p part) bool {
+	if err != nil || !slices.ContainsFunc(parseParts(cells[0].Textual()), func(p part) bool {
 		return p.Approval.ID == r.Approval.ID && p.Approval.undecided()
 	}) {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	tables "github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -115,17 +116,17 @@ func askAll[A any](ctx context.Context, s *Service, q question) ([]A, error) {
 func (s *Service) askAbout(ctx context.Context, by session.Identity, run string, q question) (
 	string, error,
 ) {
-	flow, shard, _, ok := parseRunID(run)
-	if !ok || shard > s.DB.Layout().Last() {
+	id, ok := flowrun.ParseID(run)
+	if !ok || id.Shard > s.DB.Layout().Last() {
 		return "", fault.New(fault.InvalidParameter,
 			"%.60q is not a valid run id; see SHOW FLOW RUNS",
 			run)
 	}
-	if f := s.flow(flow); f == nil || !sees(by, f) {
+	if f := s.flow(id.Flow); f == nil || !sees(by, f) {
 		return "", errNoRun(run)
 	}
 	q.Viewer = viewerOf(by)
-	return s.askRunShard(ctx, shard, q, errNoRun(run))
+	return s.askRunShard(ctx, id.Shard, q, errNoRun(run))
 }
 
 // askRunShard asks the shard in a run's id and then its descendants, until one has the run.
@@ -151,7 +152,7 @@ func errNoRun(id string) error {
 
 // readRun reads the document of a run, nil for none.
 func (s *Service) readRun(shard ident.ShardID, id string) (r *run, err error) {
-	if _, isPage := runOfPage(id); isPage {
+	if _, isPage := flowrun.RunOfPage(id); isPage {
 		return nil, nil
 	}
 	v := s.DB.View()
@@ -160,8 +161,8 @@ func (s *Service) readRun(shard ident.ShardID, id string) (r *run, err error) {
 	if r.kept, err = catalog.KeptOpenRuns.On(shard).Get(s.DB, v, id, r); err != nil || r.kept > 0 {
 		return r, err
 	}
-	_, _, seq, _ := parseRunID(id)
-	found, err := catalog.KeptRuns.On(shard).Get(s.DB, v, docName(seq, id), r)
+	parsed, _ := flowrun.ParseID(id)
+	found, err := catalog.KeptRuns.On(shard).Get(s.DB, v, flowrun.FinalName(parsed.Seq, id), r)
 	if err != nil || found == 0 {
 		return nil, err
 	}
@@ -170,7 +171,7 @@ func (s *Service) readRun(shard ident.ShardID, id string) (r *run, err error) {
 
 // one returns a run of a shard that this node leads, and its flow.
 func (s *Service) one(shard ident.ShardID, id string) (r *run, f *Flow, err error) {
-	flow, _, _, _ := parseRunID(id)
+	flow := flowrun.FlowOf(id)
 	if f = s.flow(flow); f == nil {
 		return nil, nil, errNoRun(id)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // serveLagging lets one lagging owner catch up by a page, if one has room. The order of the map
@@ -62,7 +63,8 @@ func (t *stream) refill(f *Flow, s *share, limit int) (more bool, err error) {
 	t.mu.Lock()
 	from, upTo := s.cursor, t.read
 	t.mu.Unlock()
-	page, err := t.readPage(f, nil, from, limit, func(key ownerKey) bool { return key == s.key })
+	page, err := t.readPage(f, nil, from, limit,
+		func(key flowrun.OwnerKey) bool { return key == s.key })
 	if fault.Is(err, fault.CursorTooOld) {
 		page.Next, err = t.afterOwnerGap(f, s)
 	}
@@ -105,7 +107,7 @@ func (t *stream) afterOwnerGap(f *Flow, s *share) (clock.Seq, error) {
 	if err != nil {
 		return 0, err
 	}
-	if f.Own || s.key == keyOf("") || next <= from || f.Replay > 0 && from <= f.Replayed {
+	if f.Own || s.key == flowrun.KeyOf("") || next <= from || f.Replay > 0 && from <= f.Replayed {
 		return t.afterGap(f, from)
 	}
 	r := f.run(fmt.Sprintf("%s-%x", runID(f, t.id, from+1), s.key),
@@ -120,34 +122,19 @@ func (t *stream) afterOwnerGap(f *Flow, s *share) (clock.Seq, error) {
 	return next, err
 }
 
-// backlog is the stored position of a flow whose owners lag.
-type backlog struct {
-	Read   clock.Seq              `json:"read"` // of all other owners
-	Owners map[ownerKey]clock.Seq `json:"owners"`
-}
-
-// oldest returns the seq up to which the changes of all owners are done with.
-func (b backlog) oldest() clock.Seq {
-	at := b.Read
-	for _, cursor := range b.Owners {
-		at = min(at, cursor)
-	}
-	return at
-}
-
 // staleRun is the age from which a run without a document holds back only its owner's stored
 // cursor, not that of the flow.
 const staleRun = time.Minute
 
 // position returns up to where the changes are done with or have a document, given that the shard
 // has seen the journal up to seen. behind is false if that covers all changes.
-func (t *stream) position(seen clock.Seq) (b backlog, behind bool) {
+func (t *stream) position(seen clock.Seq) (b flowrun.Backlog, behind bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if b.Read, behind = t.read, t.read < t.target; !behind {
 		b.Read = max(t.read, seen)
 	}
-	b.Owners = make(map[ownerKey]clock.Seq)
+	b.Owners = make(map[flowrun.OwnerKey]clock.Seq)
 	for key, s := range t.lagging {
 		if s.behind {
 			b.Owners[key], behind = s.cursor, true
@@ -172,7 +159,7 @@ func (t *stream) position(seen clock.Seq) (b backlog, behind bool) {
 }
 
 // resume continues from a stored position.
-func (t *stream) resume(b backlog, seen clock.Seq) {
+func (t *stream) resume(b flowrun.Backlog, seen clock.Seq) {
 	t.delayed = true
 	t.rewind(b.Read, seen)
 	t.mu.Lock()
@@ -206,8 +193,8 @@ func (t *stream) lagMessage() string {
 
 // unreadOwners returns the owners whose changes the stream's own cursor passes over.
 // REQUIRES: t.mu is held.
-func (t *stream) unreadOwners() map[ownerKey]bool {
-	keys := make(map[ownerKey]bool)
+func (t *stream) unreadOwners() map[flowrun.OwnerKey]bool {
+	keys := make(map[flowrun.OwnerKey]bool)
 	for key, s := range t.lagging {
 		if t.rejoin(s); s.behind {
 			keys[key] = true

@@ -104,7 +104,7 @@ func (t *stream) useBudget(b *userBudget) {
 
 // grow counts the result of a step that is added to a run, or refuses it. REQUIRES: t.mu is held.
 func (t *stream) grow(r *run, bytes int) error {
-	if size := r.size() + bytes; size > maxRunBytes {
+	if size := r.Size() + bytes; size > maxRunBytes {
 		return errTooLarge(size)
 	}
 	if r.used.results+bytes > largeValue && t.budget.usage().results-r.used.results > userResults {

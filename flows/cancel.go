@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -47,12 +48,12 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 	if err != nil {
 		return "", err
 	}
-	if r.State == Completed {
+	if r.State == flowrun.Completed {
 		return "", fault.New(fault.InvalidParameter,
 			"run %s has completed, so there is nothing to cancel", id)
 	}
 	message := "run " + id + " is cancelled"
-	if before != nil && !before.State.final() && before.Approval.pending() {
+	if before != nil && !before.State.Final() && before.Approval.Pending() {
 		before.of = r.of
 		if err := ignoreRowGone(s.withdrawApproval(ctx, shard, before)); err != nil {
 			message += ", but its row still asks for approval: " + string(codeOfFailure(err))
@@ -75,7 +76,7 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 		switch {
 		case fault.Is(err, fault.NotFound):
 			return message, s.checkOwner(shard, parent)
-		case err == nil && r.State == Completed:
+		case err == nil && r.State == flowrun.Completed:
 			return message, nil
 		case err != nil:
 			return "", err
@@ -101,9 +102,9 @@ func (s *Service) cancelOne(ctx context.Context, shard ident.ShardID, id string)
 			}
 		case err != nil:
 			return nil, err
-		case r.State.final():
+		case r.State.Final():
 			return r, nil
-		case r.State == Failed:
+		case r.State == flowrun.Failed:
 			err := s.cancelDeadLetter(ctx, shard, r)
 			if !fault.Is(err, fault.TransactionConflict) {
 				return r, err
@@ -124,14 +125,14 @@ func (s *Service) cancelOne(ctx context.Context, shard ident.ShardID, id string)
 // cancelDeadLetter moves a failed run to the ended ones, unless it has changed since it was read.
 func (s *Service) cancelDeadLetter(ctx context.Context, shard ident.ShardID, r *run) error {
 	v := s.DB.View()
-	earlier, err := catalog.KeptRuns.On(shard).Seq(s.DB, v, r.docName())
+	earlier, err := catalog.KeptRuns.On(shard).Seq(s.DB, v, r.FinalName())
 	if v.Release(); err != nil {
 		return err
 	}
 	r.markCancelled(s.Now())
 	s.dropTexts(r)
 	r.dropFinishedValues()
-	err = s.On(shard).Put(ctx, catalog.KeptRuns, r.docName(), r, earlier,
+	err = s.On(shard).Put(ctx, catalog.KeptRuns, r.FinalName(), r, earlier,
 		catalog.KeptOpenRuns.Delete(r.ID, r.kept), ownerFence(r))
 	if err == nil {
 		s.countOutcome(r)
@@ -140,7 +141,7 @@ func (s *Service) cancelDeadLetter(ctx context.Context, shard ident.ShardID, r *
 }
 
 func (r *run) markCancelled(now time.Time) {
-	r.State, r.Ended, r.Next = Cancelled, now.UTC(), time.Time{}
+	r.State, r.Ended, r.Next = flowrun.Cancelled, now.UTC(), time.Time{}
 }
 
 // requestCancel asks the stream's goroutine to cancel a run. A nil stream has not started yet.
@@ -172,7 +173,7 @@ func (t *stream) cancelRequested() error {
 		if r.kept, err = t.On(t.id).Get(catalog.KeptOpenRuns, id, r); err != nil {
 			return err
 		}
-		if r.kept > 0 && r.State != Failed && t.has(r) {
+		if r.kept > 0 && r.State != flowrun.Failed && t.has(r) {
 			t.dropAlarm(r)
 			r.markCancelled(t.Now())
 			t.add(r)
@@ -211,7 +212,7 @@ func (t *stream) endWork(r *run) {
 	if r.stop != nil {
 		r.stop()
 	}
-	if r.cancelled && !r.State.final() {
+	if r.cancelled && !r.State.Final() {
 		r.markCancelled(t.Now())
 	}
 }
@@ -220,7 +221,7 @@ func (t *stream) endWork(r *run) {
 func (t *stream) dropAlarm(r *run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.shareOf(keyOf(r.Event.Owner))
+	s := t.shareOf(flowrun.KeyOf(r.Event.Owner))
 	defer t.tidy(s)
 	if a := t.waiting.byRun[r.ID]; a != nil {
 		heap.Remove(&t.waiting, a.index)

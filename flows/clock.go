@@ -3,12 +3,12 @@ package flows
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -20,19 +20,6 @@ const (
 	// leader loses no run.
 	grace = 30 * time.Second
 )
-
-// lastTime is the last time of a schedule that had a run, as catalog.KeptCursors has it. It is
-// written together with that run, so each time has one run at most, whichever node finds it.
-type lastTime struct {
-	At  time.Time `json:"at"`
-	Run string    `json:"run"`
-	// RestoredFrom is the flow's number in its backup, until the first run after the restore.
-	RestoredFrom int `json:"restored_from,omitempty"`
-}
-
-const lastTimePrefix = "schedule/"
-
-func lastTimeName(flow int) string { return lastTimePrefix + strconv.Itoa(flow) }
 
 // timed is a flow with a schedule.
 type timed struct {
@@ -116,8 +103,8 @@ func (s *Service) plan(t *timed, f *Flow, now time.Time) (err error) {
 	if t.times, err = f.times(); err != nil {
 		return err
 	}
-	var last lastTime
-	if _, err := s.Get(catalog.KeptCursors, lastTimeName(f.ID), &last); err != nil {
+	var last flowrun.LastTime
+	if _, err := s.Get(catalog.KeptCursors, flowrun.LastTimeName(f.ID), &last); err != nil {
 		return err
 	}
 	for _, at := range []time.Time{last.At, f.Scheduled} {
@@ -146,8 +133,8 @@ func (t *timed) skipTo(since time.Time) time.Time {
 // startAt queues the run of a time, unless the flow's condition or its rule for overlaps leaves
 // the time out. later says that the run has to wait for the previous one.
 func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later bool, err error) {
-	var last lastTime
-	seq, err := s.Get(catalog.KeptCursors, lastTimeName(f.ID), &last)
+	var last flowrun.LastTime
+	seq, err := s.Get(catalog.KeptCursors, flowrun.LastTimeName(f.ID), &last)
 	if err != nil || !last.At.Before(at) { // another node was faster
 		return false, err
 	}
@@ -157,15 +144,15 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	if f.Overlap != ast.OverlapAllow {
 		var previous run
 		open, err := s.Get(catalog.KeptOpenRuns, last.Run, &previous)
-		if err != nil || open > 0 && previous.State != Failed &&
-			(f.Each == nil || !previous.Round.reachedAll()) {
+		if err != nil || open > 0 && previous.State != flowrun.Failed &&
+			(f.Each == nil || !reachedAll(previous.Round)) {
 			return f.Overlap == ast.OverlapQueue, err
 		}
 	}
 	e := event{Seq: clock.SeqAt(at), Action: scheduleAction, Time: at.UTC()}
 	r := f.run(runID(f, ident.SystemShard, e.Seq), e)
 	if last.RestoredFrom != 0 && e.Seq < f.Begun && f.Each == nil { // the old server may have run it
-		r.Restored = &restoredRun{ID: runID(&Flow{ID: last.RestoredFrom}, ident.SystemShard, e.Seq)}
+		r.Restored = &flowrun.Restored{ID: runID(&Flow{ID: last.RestoredFrom}, ident.SystemShard, e.Seq)}
 	}
 	if f.When != "" && f.Each == nil { // a round evaluates it for each owner
 		condition, err := f.conditionTable(&f.Version, nil)
@@ -183,8 +170,8 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	if err != nil {
 		return false, err
 	}
-	last = lastTime{At: at, Run: r.ID}
-	return false, s.Put(ctx, catalog.KeptCursors, lastTimeName(f.ID), last, seq, w)
+	last = flowrun.LastTime{At: at, Run: r.ID}
+	return false, s.Put(ctx, catalog.KeptCursors, flowrun.LastTimeName(f.ID), last, seq, w)
 }
 
 // checkSchedule refuses an ON SCHEDULE source that can't be run.
@@ -210,8 +197,8 @@ func (s *Service) nextTime(f *Flow) (time.Time, error) {
 		return times.Next(now), nil
 	}
 	// An interval counts from its last run, or from when it was set.
-	var last lastTime
-	if _, err := s.Get(catalog.KeptCursors, lastTimeName(f.ID), &last); err != nil {
+	var last flowrun.LastTime
+	if _, err := s.Get(catalog.KeptCursors, flowrun.LastTimeName(f.ID), &last); err != nil {
 		return time.Time{}, err
 	}
 	from := f.Scheduled

@@ -119,8 +119,8 @@ func (f *Flow) version(n int) *Version {
 	return nil
 }
 
-var errForgotten = errStuck{"the run's version of the flow is no longer stored, because the flow " +
-	"has been replaced more than 100 times since the run began"}
+var errForgotten = errStuck("the run's version of the flow is no longer stored, because the flow " +
+	"has been replaced more than 100 times since the run began")
 
 // sources returns the rows that any version of the flow follows.
 func (f *Flow) sources() (all []source) {

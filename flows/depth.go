@@ -13,8 +13,8 @@ const (
 	callDepth      = 1000
 )
 
-var errCircle = errStuck{"the flow triggered itself, directly or through other flows, 16 times " +
-	"in a row, or 100 times with HTTP calls; check its condition, or add a WAIT if that is intended"}
+var errCircle = errStuck("the flow triggered itself, directly or through other flows, 16 times " +
+	"in a row, or 100 times with HTTP calls; check its condition, or add a WAIT if that is intended")
 
 // tooDeep reports whether an event of that depth must not start a run.
 func tooDeep(depth int) bool {

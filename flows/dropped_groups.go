@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // The runs of a dropped group are treated like those of an erased user: they execute no further
@@ -22,12 +23,12 @@ func (s *Service) ofDroppedGroup(e *event) (bool, error) {
 	return !exists && err == nil, err
 }
 
-var errGroupDropped = errStuck{"the run's group was dropped"}
+var errGroupDropped = errStuck("the run's group was dropped")
 
 // isAbandoned reports whether a stored run belongs to a dropped group, and would not remove itself
 // soon.
 func (s *Service) isAbandoned(r *run) (bool, error) {
-	if r.State != Failed && (r.State != Waiting || r.Next.Sub(s.Now()) < time.Minute) {
+	if r.State != flowrun.Failed && (r.State != flowrun.Waiting || r.Next.Sub(s.Now()) < time.Minute) {
 		return false, nil
 	}
 	return s.ofDroppedGroup(&r.Event)

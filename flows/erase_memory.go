@@ -44,8 +44,8 @@ func (t *stream) applyErasures(r *run) {
 	if r.applied == len(r.erased) {
 		return
 	}
-	c, before := t.redacted(r), r.size()
+	c, before := t.redacted(r), r.Size()
 	r.Event.New, r.Event.Old, r.Event.About = c.Event.New, c.Event.Old, c.Event.About
 	r.Outputs, r.Loops, r.Erased, r.applied = c.Outputs, c.Loops, c.Erased, len(r.erased)
-	t.resize(r, r.size()-before)
+	t.resize(r, r.Size()-before)
 }

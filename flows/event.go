@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -31,14 +32,16 @@ type events struct {
 
 // startRuns queues a run for each change that the flow listens to, unless the change has had one.
 // It returns the owners who had no room: their changes from there on stay unread.
-func (t *stream) startRuns(f *Flow, changes []feed.Change) (refused map[ownerKey]bool, err error) {
+func (t *stream) startRuns(f *Flow, changes []feed.Change) (
+	refused map[flowrun.OwnerKey]bool, err error,
+) {
 	p := &events{stream: t, flow: f, conditions: make(map[*Version]*ddl.Table)}
 	p.view = t.DB.View() // runs leave memory on this goroutine only, so it has all the others
 	defer p.view.Release()
-	refused = make(map[ownerKey]bool)
+	refused = make(map[flowrun.OwnerKey]bool)
 	for i := range changes {
 		c := &changes[i]
-		if refused[keyOf(c.Owner)] {
+		if refused[flowrun.KeyOf(c.Owner)] {
 			continue
 		}
 		r, err := p.runOf(c)
@@ -49,10 +52,10 @@ func (t *stream) startRuns(f *Flow, changes []feed.Change) (refused map[ownerKey
 		case err != nil:
 			return nil, err
 		case r == nil:
-		case t.admits(c.Owner, c.Seq, r.size()):
+		case t.admits(c.Owner, c.Seq, r.Size()):
 			t.add(r)
 		default:
-			refused[keyOf(c.Owner)] = true
+			refused[flowrun.KeyOf(c.Owner)] = true
 		}
 	}
 	return refused, nil
@@ -63,7 +66,7 @@ func (p *events) unlessStarted(r *run) (*run, error) {
 	t := p.stream
 	seq, err := catalog.KeptOpenRuns.On(t.id).Seq(t.DB, p.view, r.ID)
 	if err == nil && seq == 0 {
-		seq, err = catalog.KeptRuns.On(t.id).Seq(t.DB, p.view, r.docName())
+		seq, err = catalog.KeptRuns.On(t.id).Seq(t.DB, p.view, r.FinalName())
 	}
 	if err != nil || seq > 0 {
 		return nil, err
@@ -131,7 +134,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	case p.mayBeImported(v, of, &e):
 		r.fail(t.Now(), errMayBeImported)
 	}
-	if r.dropUnusedColumns(of); r.size() > maxRunBytes {
+	if r.dropUnusedColumns(of); r.Size() > maxRunBytes {
 		t.dropLargeValues(r)
 	}
 	return r, nil
@@ -155,7 +158,7 @@ func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error
 	t := p.stream
 	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: recent.Action(c.Op),
 		Time: c.Seq.Time().UTC()}
-	e.setOrigin(c.Origin)
+	setOrigin(&e, c.Origin)
 	e.Depth, err = p.depthAt(c.Seq)
 	n := len(c.Table.Columns)
 	rows = make([]value.Value, 2*n)
@@ -192,20 +195,34 @@ func (s *Service) holds(ctx context.Context, condition *ddl.Table, e *event, row
 	bool, error,
 ) {
 	vals := make([]value.Value, len(eventColumns), len(condition.Columns))
-	if err := e.putValues(vals); err != nil {
+	if err := putEventValues(e, vals); err != nil {
 		return false, err
 	}
 	broken, err := s.Checks.Violates(ctx, condition, append(vals, rows...))
 	return broken == nil, err
 }
 
-// putValues sets the first values to those of eventColumns.
-func (e *event) putValues(vals []value.Value) (err error) {
-	about := e.columns()
+// putEventValues sets the first values to those of eventColumns.
+func putEventValues(e *event, vals []value.Value) (err error) {
+	about := eventRecord(e)
 	for i, col := range eventColumns {
-		if vals[i], err = about[col.name].value(); err != nil {
+		if vals[i], err = about[col.name].Value(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recordOf returns the values of a row by the names of their columns.
+func recordOf(t *ddl.Table, vals []value.Value) record {
+	r := make(record, len(vals))
+	for i := range t.Columns {
+		if t.Columns[i].ForIndex {
+			continue
+		}
+		c := flowrun.CellOf(vals[i])
+		c.IsID = t.Author != 0 && t.Columns[i].ID == t.Author && c.Text != nil
+		r[t.Columns[i].Name] = c
+	}
+	return r
 }

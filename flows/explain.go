@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -48,15 +49,15 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case r.State == Completed:
+	case r.State == flowrun.Completed:
 		return "the run completed at " + shownTime(r.Ended), nil
-	case r.State == Cancelled:
+	case r.State == flowrun.Cancelled:
 		return "the run was cancelled at " + shownTime(r.Ended) + ", at step " + r.stepName(), nil
-	case r.State == Failed && r.Version != f.Number:
+	case r.State == flowrun.Failed && r.Version != f.Number:
 		return fmt.Sprintf("step %s of version %d failed at %s (attempts: %d): %s; use RETRY FLOW "+
 			"RUN '%s' to try again, and add CURRENT VERSION to continue with version %d",
 			r.stepName(), r.Version, shownTime(r.Ended), r.Attempts, r.Error, r.ID, f.Number), nil
-	case r.State == Failed:
+	case r.State == flowrun.Failed:
 		return fmt.Sprintf(
 			"step %s failed at %s (attempts: %d): %s; use RETRY FLOW RUN '%s' to try again",
 			r.stepName(), shownTime(r.Ended), r.Attempts, r.Error, r.ID), nil
@@ -64,38 +65,39 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 		return waits + "and the flow is stopped: " + suspended, nil
 	case step == nil:
 		return waits + "for a version of the flow that is no longer stored, and will fail", nil
-	case r.isRound() && !f.Paused && r.State != Retrying:
+	case r.isRound() && !f.Paused && r.State != flowrun.Retrying:
 		return r.describeRound(), nil
-	case r.After != "" && r.State == Waiting && !f.Paused:
+	case r.After != "" && r.State == flowrun.Waiting && !f.Paused:
 		return waits + "for run '" + r.After + "' of the same owner to end", nil
 	case step.Program && do == nil:
 		return waits + "for a program to call flows.Register for " + r.Name, nil
-	case r.State == Running && r.of.Timeout == 0:
+	case r.State == flowrun.Running && r.of.Timeout == 0:
 		return fmt.Sprintf("step %s has been running since %s; the flow has no timeout", r.stepName(),
 			shownTime(since)), nil
-	case r.State == Running && (step.Generate != nil || step.HTTP != nil && step.HTTP.Stream != nil):
+	case r.State == flowrun.Running &&
+		(step.Generate != nil || step.HTTP != nil && step.HTTP.Stream != nil):
 		return fmt.Sprintf("step %s has been streaming since %s; each attempt times out after %s "+
 			"of silence", r.stepName(), shownTime(since), r.of.Timeout), nil
-	case r.State == Running:
+	case r.State == flowrun.Running:
 		return fmt.Sprintf("step %s has been running since %s; each attempt times out after %s",
 			r.stepName(), shownTime(since), r.of.Timeout), nil
 	case f.Paused:
 		return waits + "and the flow is paused; ALTER FLOW " + r.Name + " RESUME continues it", nil
-	case r.State == Retrying:
+	case r.State == flowrun.Retrying:
 		return fmt.Sprintf("step %s has been failing since %s (attempts: %d of %d); last error: "+
 			"%s; the next attempt is at %s",
 			r.stepName(), shownTime(since), r.Attempts, r.of.Retries+1,
 			r.Error, shownTime(r.Next)), nil
 	case r.throttled && f.Rate != "":
 		return waits + "for its turn; the flow's rate is " + f.Rate, nil
-	case r.State == Queued:
+	case r.State == flowrun.Queued:
 		if ahead := s.ahead(shard, r); ahead != "" {
 			return waits + "for run '" + ahead + "' of the same owner to finish or start waiting",
 				nil
 		}
 		return fmt.Sprintf("%sfor other runs to finish; the flow's concurrency is %d", waits,
 			f.Concurrency), nil
-	case r.Approval.pending():
+	case r.Approval.Pending():
 		return waits + "for its user to approve a tool call, which expires at " +
 			shownTime(r.Approval.Expires), nil
 	case r.Child != "":
@@ -145,7 +147,7 @@ func (r *run) step() *ast.FlowStep {
 
 func (r *run) stepName() string {
 	switch step := r.step(); {
-	case r.State == Completed:
+	case r.State == flowrun.Completed:
 		return ""
 	case r.isRound():
 		return roundStep

@@ -49,7 +49,7 @@ func (s *Service) LaggingFollower(t *ddl.Table, id ident.ShardID, upTo clock.Seq
 	}
 	for _, f := range s.flowsOf(t) {
 		if stream := s.streamIn(id, f.ID); stream != nil {
-			if at, behind := stream.position(seen); behind && at.oldest() < upTo {
+			if at, behind := stream.position(seen); behind && at.Oldest() < upTo {
 				return "flow " + f.FullName()
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -92,7 +93,7 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 ) (record, error) {
 	t, r := g.stream, g.run
 	if detail.ReasonOf(err) == detail.ModelCallLimit { // the user would wait for minutes
-		err = permanent(err)
+		err = flowrun.Permanent(err)
 	}
 	switch {
 	case err == nil:
@@ -149,7 +150,7 @@ func (g *generation) output(finish modelapi.FinishReason, failure error) record 
 	}
 	out := make(record)
 	for i, name := range resultColumns(g.FlowGenerate) {
-		out[name] = cellOf(values[i])
+		out[name] = flowrun.CellOf(values[i])
 	}
 	return out
 }
@@ -228,7 +229,7 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 	case g.History == nil:
 		err = g.start(ctx, id)
 	case g.Parts != "" && g.TurnStart == 0:
-		err = errStuck{"the step began without PARTS; retry it with a version that has none"}
+		err = errStuck("the step began without PARTS; retry it with a version that has none")
 	case !g.Rewrites:
 		err = g.overwrite(ctx, g.Text)
 	}
@@ -320,7 +321,7 @@ func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
 // modelFailure returns err in the form that makes stream.judge follow the provider's advice.
 func (g *generation) modelFailure(failure *modelapi.Error, err error) error {
 	if !fault.Is(err, fault.ModelUnavailable) {
-		return permanent(err)
+		return flowrun.Permanent(err)
 	}
 	return &statusError{error: err, status: failure.Status, retryAfter: failure.RetryAfter,
 		userWaits: g.Parts != ""}

@@ -9,26 +9,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// The asker of a run is the user who wrote its change. Tools run as that user. The id is stored
-// like a conversation, so an erasure replaces it.
-const (
-	askerOutput = "ASKER"
-	askerColumn = "id"
-)
+// The asker of a run is the user who wrote its change. Tools run as that user.
 
-var errNoAsker = permanent(fault.New(fault.PermissionDenied, "TOOLS run as the user who wrote the "+
-	"triggering change, and this run has none: the change was not written by or for a user, is "+
-	"replayed or imported, or was read after more than a day; write the row as a user, for "+
-	"example with EXECUTE AS USER"))
+var errNoAsker = flowrun.Permanent(fault.New(fault.PermissionDenied, "TOOLS run as the user who "+
+	"wrote the triggering change, and this run has none: the change was not written by or for a "+
+	"user, is replayed or imported, or was read after more than a day; write the row as a user, "+
+	"for example with EXECUTE AS USER"))
 
 // generates reports whether a version has a GENERATE step and is triggered by a table.
 func (v *Version) generates() bool {
@@ -80,7 +75,7 @@ func (p *events) noteAsker(r *run) error {
 	}
 	writer, err := p.writerAt(r.Event.Seq)
 	if writer != "" {
-		r.Outputs = map[string]record{askerOutput: {askerColumn: cellOf(value.NewID(string(writer)))}}
+		r.SetUser(flowrun.AskerOutput, writer)
 	}
 	return err
 }
@@ -96,15 +91,11 @@ func (p *events) writerAt(seq clock.Seq) (ident.UserID, error) {
 	return commit.WriterAt(p.view, part, seq)
 }
 
-func (r *run) askerID() ident.UserID {
-	return ident.UserID(r.Outputs[askerOutput][askerColumn].textual())
-}
-
 // asker returns the identity that a run's tools have now, or why they are refused. It always has
 // the role user. The flow's creator must be allowed to act for the asker, or a user's own flow
 // could borrow the rights of anyone whose procedure call writes to that user's rows.
 func (s *Service) asker(r *run) (id session.Identity, refused, err error) {
-	user := r.askerID()
+	user := r.AskerID()
 	if user == "" {
 		return id, errNoAsker, nil
 	}
@@ -125,9 +116,9 @@ func (s *Service) asker(r *run) (id session.Identity, refused, err error) {
 	case err != nil:
 		return id, nil, err
 	case denied != nil || erased || account != nil && account.Suspended != nil:
-		return id, permanent(fault.New(fault.PermissionDenied, "TOOLS run as the user who wrote the "+
-			"triggering change, but that user is suspended, dropped or erased, or the flow's creator "+
-			"may not act for them; retry the run once that has changed, or cancel it")), nil
+		return id, flowrun.Permanent(fault.New(fault.PermissionDenied, "TOOLS run as the user who "+
+			"wrote the triggering change, but that user is suspended, dropped or erased, or the flow's "+
+			"creator may not act for them; retry the run once that has changed, or cancel it")), nil
 	}
 	id = session.Identity{Caller: user, Role: ident.RoleUser, ReadOnly: by.ReadOnly,
 		Claims: string(tokenclaim.Deferred)}

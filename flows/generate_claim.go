@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -19,8 +20,8 @@ import (
 
 // turnID is the same after a restore, and begins with the event's seq at a fixed width.
 func (g *generation) turnID() string {
-	_, _, seq, _ := parseRunID(g.run.originalID())
-	return docName(seq, g.run.originalID())
+	id, _ := flowrun.ParseID(g.run.originalID())
+	return flowrun.FinalName(id.Seq, g.run.originalID())
 }
 
 func (g *generation) turnIDSQL() string { return dialect.QuoteIdent(g.Parts) + "->>'$[0].turn'" }
@@ -37,8 +38,8 @@ func (g *generation) withTurnID(parts []part) []part {
 // claimRow writes the first parts, or returns errRowGone if the row has the turn of a later event.
 func (g *generation) claimRow(ctx context.Context, parts []part) error {
 	where, params := g.row.where, g.row.params
-	g.row.narrow(fmt.Sprintf("LEFT(COALESCE(%s, ''), %d) <=", g.turnIDSQL(), seqDigits),
-		value.NewText(g.turnID()[:seqDigits]))
+	g.row.narrow(fmt.Sprintf("LEFT(COALESCE(%s, ''), %d) <=", g.turnIDSQL(), flowrun.FinalPrefixLen),
+		value.NewText(g.turnID()[:flowrun.FinalPrefixLen]))
 	if err := g.row.setParts(ctx, g.Parts, g.withTurnID(parts)); err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (v *Version) isAnswered(e *event) bool {
 		if g == nil || g.Parts == "" || g.Into.Table.Name != v.Table.Name {
 			return false
 		}
-		parts := parseParts(e.New[strings.ToLower(g.Parts)].textual())
+		parts := parseParts(e.New[strings.ToLower(g.Parts)].Textual())
 		return len(parts) > 0 && parts[0].Turn != ""
 	})
 }

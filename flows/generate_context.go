@@ -62,10 +62,10 @@ func (s *selection) convert(row record) (r selectedRow, err error) {
 	}
 	var parts string
 	if s.withParts {
-		_, parts, err = row["parts"].decoded()
+		_, parts, err = row["parts"].Decoded()
 	}
 	if s.withParts && err == nil && m.Role == modelapi.RoleUser {
-		_, r.file, err = row["file"].decoded()
+		_, r.file, err = row["file"].Decoded()
 	}
 	r.role, r.size = m.Role, max(len(m.Text), len(parts))+len(r.file)
 	if r.messages = messagesOfParts(m, parseParts(parts)); r.messages == nil && r.file != "" {

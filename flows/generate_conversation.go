@@ -3,7 +3,6 @@ package flows
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,15 +10,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
-// The conversation of an unfinished GENERATE step is stored among the results of the run's steps,
-// so that it is counted, erased and backed up like them. Its name has upper-case letters, which
-// that of a step can't have.
-const (
-	conversationPrefix = "CONVERSATION/" // the step's key follows
-	conversationColumn = "v1"
-)
+// conversationColumn is the only column of a stored conversation.
+const conversationColumn = "v1"
 
 const (
 	maxMessages     = 1000
@@ -55,7 +50,7 @@ type conversation struct {
 
 // load reads the step's stored conversation, if it has one.
 func (g *generation) load() error {
-	err := g.read(g.run.Outputs[conversationPrefix+g.run.stepKey()])
+	err := g.read(g.run.Outputs[flowrun.ConversationPrefix+g.run.stepKey()])
 	if g.History == nil { // no tool has been called, so a restore makes no difference
 		g.RunID = g.run.ID
 	}
@@ -66,9 +61,9 @@ func (g *generation) load() error {
 
 // read decodes a stored conversation. It does nothing for nil.
 func (c *conversation) read(stored record) error {
-	_, text, err := stored[conversationColumn].decoded()
+	_, text, err := stored[conversationColumn].Decoded()
 	if stored != nil && err == nil && json.Unmarshal([]byte(text), c) != nil {
-		return errStuck{"the stored conversation of the step can't be read; cancel the run"}
+		return errStuck("the stored conversation of the step can't be read; cancel the run")
 	}
 	return err
 }
@@ -78,7 +73,7 @@ func (g *generation) save() error { return g.store(&g.conversation, true) }
 
 // store makes c the step's stored conversation. progressed gives the step new retries.
 func (g *generation) store(c *conversation, progressed bool) error {
-	return g.put(conversationPrefix+g.run.stepKey(), c, progressed)
+	return g.put(flowrun.ConversationPrefix+g.run.stepKey(), c, progressed)
 }
 
 func (g *generation) put(name string, c *conversation, progressed bool) error {
@@ -88,13 +83,11 @@ func (g *generation) put(name string, c *conversation, progressed bool) error {
 	if err != nil {
 		return err
 	}
-	stored := record{conversationColumn: textCell(value.JSON, string(text))}
+	stored := record{conversationColumn: flowrun.TextCell(value.JSON, string(text))}
 	t.mu.Lock()
-	if err = t.grow(r, stored.size()-r.Outputs[name].size()); err == nil {
-		if r.Outputs == nil {
-			r.Outputs = make(map[string]record)
-		}
-		r.Outputs[name], r.unsavedRead, r.unchanged = stored, true, false
+	if err = t.grow(r, stored.Size()-r.Outputs[name].Size()); err == nil {
+		r.SetOutput(name, stored)
+		r.unsavedRead, r.unchanged = true, false
 		if progressed {
 			r.Attempts, r.refusals = 0, 0 // each request and each call has the flow's retries
 		}
@@ -108,24 +101,16 @@ func (g *generation) put(name string, c *conversation, progressed bool) error {
 
 // dropOutput removes one of a run's results. REQUIRES: t.mu is held.
 func (t *stream) dropOutput(r *run, name string) {
-	t.resize(r, -r.Outputs[name].size())
+	t.resize(r, -r.Outputs[name].Size())
 	delete(r.Outputs, name)
-}
-
-// dropConversations removes the stored conversations and restored results from a copy of a run.
-func (r *run) dropConversations() {
-	r.Outputs = maps.Clone(r.Outputs)
-	maps.DeleteFunc(r.Outputs, func(name string, _ record) bool {
-		return strings.HasPrefix(name, conversationPrefix) || strings.HasPrefix(name, resultPrefix)
-	})
 }
 
 func (c *conversation) checkSize() error {
 	text, err := json.Marshal(c)
 	if len(text) > maxConversationBytes {
-		return permanent(fault.New(fault.PayloadTooLarge, "the conversation with its tool calls has "+
-			"%d bytes, over the limit of %d; select fewer messages, or lower ROUNDS", len(text),
-			maxConversationBytes))
+		return flowrun.Permanent(fault.New(fault.PayloadTooLarge, "the conversation with its tool "+
+			"calls has %d bytes, over the limit of %d; select fewer messages, or lower ROUNDS",
+			len(text), maxConversationBytes))
 	}
 	return err
 }
@@ -180,7 +165,7 @@ func (g *generation) selectMessages(ctx context.Context, id session.Identity) er
 			"MESSAGES that has content must have the role user; check the query's WHERE and ORDER BY")
 	}
 	if refused != nil {
-		return permanent(refused)
+		return flowrun.Permanent(refused)
 	}
 	return err
 }
@@ -195,8 +180,8 @@ func messageOf(row record) (m modelapi.Message, err error) {
 	if !hasRole || !hasContent {
 		return m, errMessageColumns
 	}
-	_, content, err := contentCell.decoded()
-	return modelapi.Message{Role: modelapi.Role(roleCell.textual()),
+	_, content, err := contentCell.Decoded()
+	return modelapi.Message{Role: modelapi.Role(roleCell.Textual()),
 		Text: strings.ToValidUTF8(content, "\uFFFD")}, err
 }
 

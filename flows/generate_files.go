@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // A conversation has only the ids of files. Each request reads them again, as the user who asked.
@@ -32,7 +33,7 @@ const (
 func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *memory.Account) (
 	[]modelapi.Message, error,
 ) {
-	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.askerID(), ident.RoleUser, ""))
+	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.AskerID(), ident.RoleUser, ""))
 	messages, newestFirst := slices.Clone(g.History), slices.Sorted(maps.Keys(g.Files))
 	slices.Reverse(newestFirst)
 	g.omittedFiles, g.sentOldFiles = 0, false
@@ -47,7 +48,7 @@ func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *m
 			case ctx.Err() != nil || !isRefusal(err) && !fault.Is(err, fault.Corruption):
 				return nil, err
 			case !old:
-				return nil, permanent(err)
+				return nil, flowrun.Permanent(err)
 			}
 		}
 		m.Text = strings.TrimSpace(m.Text + textSeparator + omittedFileNote)

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -71,7 +72,7 @@ func (g *generation) flowArguments(tool ast.ProcedureRef, call modelapi.ToolCall
 	child = t.newChild(g.run, f, "")
 	child.Event.About = make(record)
 	for i, v := range args {
-		child.Event.About[f.Signature.Params[i].Name] = cellOf(v)
+		child.Event.About[f.Signature.Params[i].Name] = flowrun.CellOf(v)
 	}
 	return child, "", nil
 }
@@ -89,8 +90,9 @@ func (g *generation) callFlow(tool ast.ProcedureRef, call modelapi.ToolCall,
 		return "", "", errCircle
 	}
 	child.ID = r.childIDFor(child.Flow, g.toolCallKey(n))
-	child.Tool = &toolCall{ID: g.stableCallID(call, n), Label: g.ToolLabel, DropTexts: t.dropsTexts(r)}
-	child.Outputs = map[string]record{askerOutput: r.Outputs[askerOutput]}
+	child.Tool = &flowrun.ToolCall{ID: g.stableCallID(call, n), Label: g.ToolLabel,
+		DropTexts: t.dropsTexts(r)}
+	child.Outputs = map[string]record{flowrun.AskerOutput: r.Outputs[flowrun.AskerOutput]}
 	child.setPayer(asker.PaidBy())
 	earlier, err := t.readRun(t.id, child.ID) // if its result could not be stored
 	if err != nil {
@@ -129,7 +131,7 @@ func (g *generation) awaitFlow() (result, failure string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if child != nil && !child.State.ended() && child.Parent == r.ID && t.flow(child.Flow) != nil {
+	if child != nil && !child.State.Ended() && child.Parent == r.ID && t.flow(child.Flow) != nil {
 		return "", "", errWait{t.Now().Add(maxPollGap)}
 	}
 	outcome, err := t.takeToolOutcome(r)
@@ -139,7 +141,7 @@ func (g *generation) awaitFlow() (result, failure string, err error) {
 	if t.setChild(r, ""); outcome == nil { // its flow was dropped, or r was restored
 		return "", "The call was interrupted. " + mayHaveActed, nil
 	}
-	return outcome[toolResultColumn].textual(), outcome[toolFailureColumn].textual(), nil
+	return outcome[toolResultColumn].Textual(), outcome[toolFailureColumn].Textual(), nil
 }
 
 // takeToolOutcome reads the page that run.Child has left, and has the next record delete it. It
@@ -152,7 +154,7 @@ func (t *stream) takeToolOutcome(r *run) (record, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.addErased(page.Erased...)
+	r.AddErased(page.Erased...)
 	r.usedPage = new(catalog.KeptOpenRuns.Delete(page.ID, seq))
 	return page.Event.About, nil
 }

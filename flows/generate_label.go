@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 )
 
@@ -40,16 +41,16 @@ func (g *generation) evaluateLabel(ctx context.Context, id session.Identity) (st
 	if err != nil {
 		return "", err
 	}
-	label, err := row["label"].value()
+	label, err := row["label"].Value()
 	if err != nil {
 		return "", err
 	}
 	if label.IsNull() || label.Text() == "" {
-		return "", permanent(fault.New(fault.InvalidParameter, "the value of LABEL is NULL or empty; "+
-			"use a text that is different for each answer, such as CONCAT('turn-', NEW.id)"))
+		return "", flowrun.Permanent(fault.New(fault.InvalidParameter, "the value of LABEL is NULL or "+
+			"empty; use a text that is different for each answer, such as CONCAT('turn-', NEW.id)"))
 	}
 	if err := labels.Check(label.Text()); err != nil {
-		return "", permanent(err)
+		return "", flowrun.Permanent(err)
 	}
 	return label.Text(), nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // The validator follows references without a limit, so a circle would overflow the stack, and a
@@ -134,7 +135,7 @@ func (g *generation) askForSchema(ctx context.Context) (modelapi.Answer, error) 
 func (g *generation) checkAnswer(text string, finish modelapi.FinishReason) error {
 	schema, err := compileSchema(g.Schema)
 	if err != nil {
-		return permanent(err)
+		return flowrun.Permanent(err)
 	}
 	var instance any
 	// Readers disagree on which of two members with one name counts.
@@ -143,9 +144,9 @@ func (g *generation) checkAnswer(text string, finish modelapi.FinishReason) erro
 		err = schema.Validate(instance)
 	}
 	if err != nil {
-		return permanent(fault.New(fault.PreconditionFailed, "the answer, which ended with the reason "+
-			"%s, doesn't match SCHEMA (%s); use a model with structured output and enough max_tokens",
-			finish, fault.Excerpt(err.Error(), 300)))
+		return flowrun.Permanent(fault.New(fault.PreconditionFailed, "the answer, which ended with "+
+			"the reason %s, doesn't match SCHEMA (%s); use a model with structured output and enough "+
+			"max_tokens", finish, fault.Excerpt(err.Error(), 300)))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -131,7 +132,7 @@ func (g *generation) callProcedure(ctx context.Context, tool ast.ProcedureRef,
 			dialect.QuoteIdent(tool.Name) + " USING ($1)",
 		Params:    []value.Value{value.NewText(argumentsOf(call))},
 		Namespace: r.namespace(), Depth: r.Event.Depth + 1, Retry: repeated, Label: g.ToolLabel,
-		RequestID: "flow/" + r.ID + "/" + g.toolCallKey(n),
+		RequestID: flowrun.RequestPrefix + r.ID + "/" + g.toolCallKey(n),
 	}, func(res *exec.Result) (err error) {
 		t.unpaid.Add(res.Affected / rowsPerRequest)
 		result, err = toolResult(ctx, res)

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -24,7 +25,7 @@ import (
 // only shows the turn. Retries and fallbacks continue from the run, which no user can write.
 
 // failedTurnPrefix begins the name under which a run keeps a turn for a fallback step.
-const failedTurnPrefix = conversationPrefix + "FAILED/"
+const failedTurnPrefix = flowrun.ConversationPrefix + "FAILED/"
 
 func (c *conversation) turn() []modelapi.Message {
 	if c.TurnStart == 0 {
@@ -52,8 +53,8 @@ func checkPartsColumn(tables *catalog.Snapshot, ns ident.NamespaceID, g *ast.Flo
 		return err
 	}
 	if at := t.Column(g.Parts); at < 0 || t.Columns[at].Type.Kind != value.JSON {
-		return permanent(fault.New(fault.InvalidParameter, "PARTS needs a JSON column, and %s.%s is "+
-			"not one; add one with ALTER TABLE", t.FullName(), g.Parts))
+		return flowrun.Permanent(fault.New(fault.InvalidParameter, "PARTS needs a JSON column, and "+
+			"%s.%s is not one; add one with ALTER TABLE", t.FullName(), g.Parts))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
@@ -19,7 +20,7 @@ import (
 const skippedColumn = "skipped"
 
 // errSkipRound ends the current round of the innermost loop.
-var errSkipRound = errStuck{"skipped with the rest of its round: the user was dropped or erased"}
+var errSkipRound = errStuck("skipped with the rest of its round: the user was dropped or erased")
 
 // checkNamedUsers fails if a value in a statement names a user who is gone.
 func (s *Service) checkNamedUsers(r *run, text string) error {
@@ -44,8 +45,8 @@ func (s *Service) checkNamedUsers(r *run, text string) error {
 		case (dropped || erased) && !ofEvent && len(r.Loops) > 0:
 			return errSkipRound
 		case erased:
-			return errStuck{strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
-				" names a user who was erased or removed for good; cancel the run"}
+			return errStuck(strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
+				" names a user who was erased or removed for good; cancel the run")
 		}
 	}
 	return nil
@@ -60,7 +61,7 @@ func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
 	if err != nil {
 		return false, false, err
 	}
-	if slices.Contains(r.Erased, user) || u == nil && isAlias(user) {
+	if slices.Contains(r.Erased, user) || u == nil && flowrun.IsAlias(user) {
 		return false, true, nil
 	}
 	by, err := s.authorize(r)
@@ -82,9 +83,9 @@ func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
 func (t *stream) skipRound(r *run) error {
 	head := r.Loops[len(r.Loops)-1].Step
 	loop := &r.of.Steps[head]
-	skipped, err := r.Outputs[loop.Name][skippedColumn].value()
+	skipped, err := r.Outputs[loop.Name][skippedColumn].Value()
 	if err == nil {
-		err = t.done(r, r.step().Name, record{}, remark(errSkipRound.why), t.Now())
+		err = t.done(r, r.step().Name, record{}, remark(string(errSkipRound)), t.Now())
 	}
 	if err != nil {
 		return err
@@ -93,7 +94,7 @@ func (t *stream) skipRound(r *run) error {
 	defer t.mu.Unlock()
 	out := record{}
 	maps.Copy(out, r.Outputs[loop.Name])
-	out[skippedColumn] = cellOf(value.NewBigInt(skipped.Int() + 1))
+	out[skippedColumn] = flowrun.CellOf(value.NewBigInt(skipped.Int() + 1))
 	r.Outputs[loop.Name], r.Step = out, head+loop.Loop.Steps
 	if r.Move != nil {
 		rest := *r.Move

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -113,15 +114,15 @@ func (t *stream) newCall(ctx context.Context, r *run, id session.Identity, step 
 			return nil, err
 		}
 	}
-	_, body, err := values["body"].decoded()
+	_, body, err := values["body"].Decoded()
 	if err != nil {
 		return nil, err
 	}
 	address, err := buildURL(c.FlowCall, func(column string) (string, error) {
-		kind, text, err := values[column].decoded()
+		kind, text, err := values[column].Decoded()
 		if err == nil && kind == value.Null {
-			err = errStuck{"a value in " + shownURL(c.FlowCall) + " is NULL; give it a default with " +
-				"COALESCE, or skip the step with WHEN ... IS NOT NULL"}
+			err = errStuck("a value in " + shownURL(c.FlowCall) + " is NULL; give it a default with " +
+				"COALESCE, or skip the step with WHEN ... IS NOT NULL")
 		}
 		return text, err
 	}, c.secrets.get)
@@ -166,13 +167,13 @@ func (c *httpCall) setHeaders(values record, body string) (err error) {
 		h.Set(name, text)
 	}
 	for i, name := range slices.Sorted(maps.Keys(c.ComputedHeaders)) {
-		kind, text, err := values[headerColumn(i)].decoded()
+		kind, text, err := values[headerColumn(i)].Decoded()
 		switch {
 		case err != nil:
 			return err
 		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
-			return errStuck{"the value of header " + name + " has a line break or another control " +
-				"character; remove it with REPLACE, or send the value in the body"}
+			return errStuck("the value of header " + name + " has a line break or another control " +
+				"character; remove it with REPLACE, or send the value in the body")
 		case kind != value.Null:
 			h.Set(name, text)
 		}
@@ -260,18 +261,18 @@ func (c *httpCall) result(res *http.Response) (record, error) {
 	}
 	out := c.output(res.StatusCode, string(bytes.ToValidUTF8(answer, []byte("\uFFFD"))))
 	if len(answer) > mostAnswer { // the call has had its effect, so it must not be repeated
-		out["body"] = droppedCell(fmt.Sprintf("the response from %s is larger than the limit of %d "+
-			"bytes; ask the service for less", shownURL(c.FlowCall), mostAnswer))
+		out["body"] = flowrun.DroppedCell(fmt.Sprintf("the response from %s is larger than the "+
+			"limit of %d bytes; ask the service for less", shownURL(c.FlowCall), mostAnswer))
 	}
 	return out, nil
 }
 
 // output returns the result of a successful step.
 func (c *httpCall) output(status int, body string) record {
-	out := record{"status": cellOf(value.NewBigInt(int64(status))),
-		"body": cellOf(value.NewText(c.secrets.redact(body, minRedactedInBody)))}
+	out := record{"status": flowrun.CellOf(value.NewBigInt(int64(status))),
+		"body": flowrun.CellOf(value.NewText(c.secrets.redact(body, minRedactedInBody)))}
 	if c.Stream != nil {
-		out[stoppedColumn] = cellOf(value.NewBool(false))
+		out[stoppedColumn] = flowrun.CellOf(value.NewBool(false))
 	}
 	return out
 }
@@ -284,7 +285,7 @@ func (c *httpCall) failure(action string, err error) error {
 	text := fmt.Sprintf("%s %s: %.500s", action, shownURL(c.FlowCall),
 		c.secrets.redact(err.Error(), 1))
 	if errors.As(err, new(errStuck)) {
-		return errStuck{text}
+		return errStuck(text)
 	}
 	return fault.New(fault.ForwardFailed, "%s", text)
 }

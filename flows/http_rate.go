@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
@@ -103,17 +104,17 @@ func (t *stream) awaitTurn(ctx context.Context, r *run) (waited bool, err error)
 		}
 	}
 	if early > 0 {
-		t.setState(r, Retrying, false)
+		t.setState(r, flowrun.Retrying, false)
 		if err := t.sleepUnlessStopped(ctx, r, early); err != nil {
 			return true, err
 		}
 	}
-	t.setState(r, Queued, true)
-	defer t.setState(r, Running, false)
+	t.setState(r, flowrun.Queued, true)
+	defer t.setState(r, flowrun.Running, false)
 	return true, t.awaitRate(ctx, r)
 }
 
-func (t *stream) setState(r *run, state State, throttled bool) {
+func (t *stream) setState(r *run, state flowrun.State, throttled bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.State, r.throttled = state, throttled

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
@@ -82,7 +83,7 @@ func (t *stream) callStream(ctx context.Context, r *run, id session.Identity, st
 	defer t.openStreams.Add(-1)
 	out, err := t.streamText(ctx, r, id, step)
 	if errors.Is(err, errRowGone) {
-		return record{"status": {}, "body": {}, stoppedColumn: cellOf(value.NewBool(true))}, nil
+		return record{"status": {}, "body": {}, stoppedColumn: flowrun.CellOf(value.NewBool(true))}, nil
 	}
 	return out, err
 }
@@ -154,11 +155,11 @@ func (in *textReader) read(ctx context.Context) (record, error) {
 	}
 	switch {
 	case errors.Is(err, modelapi.ErrNotAStream):
-		err = errStuck{err.Error() + "; ask for one, for example with 'stream', TRUE in the body"}
+		err = errStuck(err.Error() + "; ask for one, for example with 'stream', TRUE in the body")
 	case errors.Is(err, modelapi.ErrNoText):
-		err = errStuck{err.Error() + "; correct the path after STREAM"}
+		err = errStuck(err.Error() + "; correct the path after STREAM")
 	case errors.Is(err, modelapi.ErrNoAnswer):
-		err = errStuck{err.Error()}
+		err = errStuck(err.Error())
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
 	}
@@ -215,7 +216,7 @@ func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
 		return nil, err
 	}
 	w := &textWriter{stream: t, run: r, id: id, target: s,
-		attempt: "flow/" + r.ID + "/" + r.stepKey() + "/" + rand.Text()[:10]}
+		attempt: flowrun.RequestPrefix + r.ID + "/" + r.stepKey() + "/" + rand.Text()[:10]}
 	w.setCondition(strings.TrimPrefix(p.SQL, head), params)
 	return w, nil
 }
@@ -280,15 +281,15 @@ func (w *textWriter) checkRow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch n, err := row["n"].value(); {
+	switch n, err := row["n"].Value(); {
 	case err != nil:
 		return err
 	case n.Int() == 0:
 		return errRowGone
 	case n.Int() > 1:
 		_, keyword := streamOf(w.run.step())
-		return errStuck{fmt.Sprintf("the WHERE of %s selects %d rows; select one row by its "+
-			"primary key", keyword, n.Int())}
+		return errStuck(fmt.Sprintf("the WHERE of %s selects %d rows; select one row by its "+
+			"primary key", keyword, n.Int()))
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (w *textWriter) addKey(key []cell) error {
 		return cmp.Or(err, errRowGone)
 	}
 	for i, name := range names {
-		v, err := key[i].value()
+		v, err := key[i].Value()
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (w *textWriter) read(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, text, err := cells[0].decoded()
+	_, text, err := cells[0].Decoded()
 	return text, err
 }
 

@@ -90,8 +90,8 @@ func buildURL(c *ast.FlowCall, valueOf, secretOf func(string) (string, error)) (
 		}
 	}
 	if !b.keepsPath() {
-		return "", errStuck{"a value in the path of " + shownURL(c) + " is empty, '.' or '..', " +
-			"which would name another resource; skip the step with WHEN, or send the value in the query"}
+		return "", errStuck("a value in the path of " + shownURL(c) + " is empty, '.' or '..', " +
+			"which would name another resource; skip the step with WHEN, or send the value in the query")
 	}
 	return origin + string(b.text), nil
 }

@@ -62,7 +62,7 @@ func (f *Flow) overwrites(v *Version, t *ddl.Table, values record) bool {
 			return false
 		}
 		c := &t.Columns[t.Column(s.Column)]
-		return isAnswer(c, values[c.Name].textual())
+		return isAnswer(c, values[c.Name].Textual())
 	})
 }
 
@@ -70,8 +70,8 @@ func isAnswer(c *ddl.Column, text string) bool {
 	return text != "" && (c.Default == nil || text != c.Default.Text)
 }
 
-var errRowHasText = errStuck{"the run comes from kalam import, and this step would overwrite a " +
-	"text that may have been imported too; CANCEL FLOW RUN keeps it, and RETRY FLOW overwrites it"}
+var errRowHasText = errStuck("the run comes from kalam import, and this step would overwrite a " +
+	"text that may have been imported too; CANCEL FLOW RUN keeps it, and RETRY FLOW overwrites it")
 
 // keepImportedText fails a run that an imported row has started, before a step streams over an
 // answer that overwrites can't see: in another row, or in a flow that RUN FLOW starts. It fails

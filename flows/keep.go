@@ -30,7 +30,7 @@ func (t *stream) keep() error {
 	batch = batch[:stored]
 	for _, r := range batch {
 		t.countOutcome(r)
-		if r.Parent != "" && r.State.ended() {
+		if r.Parent != "" && r.State.Ended() {
 			t.hurryRun(r.Parent)
 		}
 	}
@@ -84,17 +84,17 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 	r.discarded = gone
 	t.mu.Unlock()
 	doc := t.document(r)
-	if !gone && r.Tool != nil && r.State.ended() {
+	if !gone && r.Tool != nil && r.State.Ended() {
 		page, err := doc.toolPage()
 		if err != nil {
 			return nil, err
 		}
 		writes, doc.parentEnded = append(writes, page), true
 	}
-	if r.State.ended() {
+	if r.State.Ended() {
 		t.dropTexts(doc)
 	}
-	if !gone && !r.State.final() {
+	if !gone && !r.State.Final() {
 		w, err := catalog.KeptOpenRuns.Put(r.ID, doc, r.kept)
 		return append(writes, w), err
 	}
@@ -110,12 +110,12 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 	if r.kept > 0 {
 		writes = append(writes, catalog.KeptOpenRuns.Delete(r.ID, r.kept))
 	}
-	earlier, err := catalog.KeptRuns.On(t.id).Seq(t.DB, v, r.docName())
+	earlier, err := catalog.KeptRuns.On(t.id).Seq(t.DB, v, r.FinalName())
 	if err != nil {
 		return nil, err
 	}
 	doc.dropFinishedValues()
-	w, err := catalog.KeptRuns.Put(r.docName(), doc, earlier)
+	w, err := catalog.KeptRuns.Put(r.FinalName(), doc, earlier)
 	return append(writes, w), err
 }
 
@@ -146,7 +146,7 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 		return t.record(r, also...)
 	}
 	if fault.Is(err, fault.PayloadTooLarge) {
-		return errTooLarge(r.size())
+		return errTooLarge(r.Size())
 	}
 	if err != nil {
 		return err
@@ -161,7 +161,7 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 func (s *Service) checkErased(r *run) error {
 	gone, err := s.erased(&r.Event)
 	if gone || r.removed {
-		return errStuck{"the owner of the row was erased"}
+		return errStuck("the owner of the row was erased")
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -23,8 +24,8 @@ func (s *Service) dropsTexts(r *run) bool {
 }
 
 // isText reports whether a value is a text, bytes, JSON, or a vector, which can reveal its text.
-func (c cell) isText() bool {
-	return isTextual(c.Kind) || c.Kind == value.Embedding || c.Kind >= base64Kind
+func isText(c cell) bool {
+	return flowrun.IsTextual(c.Kind) || c.Kind == value.Embedding || c.Kind >= flowrun.Base64Kind
 }
 
 // dropTexts applies the option to a copy of an ended run.
@@ -33,25 +34,25 @@ func (s *Service) dropTexts(r *run) {
 		return
 	}
 	before := r.Outputs
-	r.mapValues(func(c cell) cell {
-		if c.isText() {
-			return droppedCell(textNotKept)
+	r.MapValues(func(c cell) cell {
+		if isText(c) {
+			return flowrun.DroppedCell(textNotKept)
 		}
 		return c
 	})
 	for name, out := range before {
 		generated := r.of != nil && slices.ContainsFunc(r.of.Steps,
 			func(s ast.FlowStep) bool { return s.Name == name && s.Generate != nil })
-		awaited := r.State == Completed && r.Parent != "" && r.Tool == nil && len(r.Steps) > 0 &&
+		awaited := r.State == flowrun.Completed && r.Parent != "" && r.Tool == nil && len(r.Steps) > 0 &&
 			name == r.Steps[len(r.Steps)-1].Name
 		for column, c := range out {
-			if name == askerOutput || name == payerOutput || awaited ||
+			if name == flowrun.AskerOutput || name == flowrun.PayerOutput || awaited ||
 				generated && slices.Contains(generateStatusColumns, column) {
 				r.Outputs[name][column] = c
 			}
 		}
 	}
-	r.mapInputs(func(string, inputKind) string { return textNotKept })
+	r.MapInputs(func(string, flowrun.InputKind) string { return textNotKept })
 	if r.Error, r.ErrorMarks = "", ""; r.failure != nil { // errors quote values
 		r.Error = fmt.Sprintf("%s; the message was %s", codeOfFailure(r.failure), textNotKept)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -26,7 +27,6 @@ import (
 // drops what it has in memory and begins again from the store, as after a crash.
 
 const (
-	leaseName = "lease" // in catalog.KeptCursors
 	leadEvery = 500 * time.Millisecond
 	tellAfter = 30 * time.Second
 )
@@ -131,11 +131,11 @@ func (sh *shard) claim() error {
 	if err := sh.Log.Barrier(sh.ctx, sh.id, ident.SystemShard); err != nil {
 		return err
 	}
-	seq, err := sh.On(sh.id).Get(catalog.KeptCursors, leaseName, new(lease))
+	seq, err := sh.On(sh.id).Get(catalog.KeptCursors, flowrun.LeaseName, new(lease))
 	if err != nil || !sh.leads() {
 		return err
 	}
-	w, err := catalog.KeptCursors.Put(leaseName, sh.lease, seq)
+	w, err := catalog.KeptCursors.Put(flowrun.LeaseName, sh.lease, seq)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package flows
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -161,7 +163,7 @@ func (s *Service) runRows(ctx context.Context, q question, readOnly bool) (
 		attempts := value.NewInt(value.Int32, int64(r.Attempts))
 		switch q.Table {
 		case system.FlowRuns:
-			if r.State == Waiting && r.Next.Before(s.Now()) { // it looks again from time to time
+			if r.State == flowrun.Waiting && r.Next.Before(s.Now()) { // it looks again from time to time
 				r.Next = time.Time{}
 			}
 			rows = append(rows, []value.Value{result.Text(r.ID), result.Text(r.Name),
@@ -174,7 +176,7 @@ func (s *Service) runRows(ctx context.Context, q question, readOnly bool) (
 		case system.FlowSteps:
 			for _, d := range r.Steps {
 				rows = append(rows, []value.Value{result.Text(r.ID), result.Text(d.Name),
-					result.TextOrNull(strings.Join(d.Input, ", ")), r.Outputs[d.Name].jsonOf(),
+					result.TextOrNull(strings.Join(d.Input, ", ")), shownJSON(r.Outputs[d.Name]),
 					result.Time(d.At), value.NewBigInt(d.Took)})
 			}
 		}
@@ -186,12 +188,12 @@ func (s *Service) runRows(ctx context.Context, q question, readOnly bool) (
 func (r *run) shown(steps bool) *run {
 	c := *r
 	c.Event.New, c.Event.Old, c.Event.About, c.Steps, c.Outputs = nil, nil, nil, nil, nil
-	if c.Loops = mapLoops(r.Loops, func(record) record { return nil }); !steps {
+	if c.MapLoopRows(func(record) record { return nil }); !steps {
 		return &c
 	}
 	c.Steps, c.Outputs = slices.Clone(r.Steps), make(map[string]record, len(r.Outputs))
 	for name, out := range r.Outputs {
-		c.Outputs[name] = out.mapped(r.withoutErased).shown()
+		c.Outputs[name] = out.Mapped(r.WithoutErased).Mapped(shownCell)
 	}
 	return &c
 }
@@ -199,8 +201,8 @@ func (r *run) shown(steps bool) *run {
 // held is shown for a run in memory. That it has ended or waits is not shown before it is durable.
 func (r *run) held(steps bool) *run {
 	c := r.shown(steps)
-	if c.State.ended() || c.State == Waiting {
-		c.State, c.Ended, c.Error = Running, time.Time{}, ""
+	if c.State.Ended() || c.State == flowrun.Waiting {
+		c.State, c.Ended, c.Error = flowrun.Running, time.Time{}, ""
 	}
 	return c
 }
@@ -226,7 +228,7 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 			return nil
 		}
 		gone, err := s.erased(&r.Event)
-		if !gone && (q.Table != system.DeadLetters || r.State == Failed) {
+		if !gone && (q.Table != system.DeadLetters || r.State == flowrun.Failed) {
 			all = append(all, r)
 		}
 		return err
@@ -247,8 +249,8 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 				return errEnough
 			}
 			id := name[min(idAt, len(name)):]
-			_, isPage := runOfPage(id)
-			if flow, _, _, _ := parseRunID(id); !asked(flow) || held[id] || isPage {
+			_, isPage := flowrun.RunOfPage(id)
+			if flow := flowrun.FlowOf(id); !asked(flow) || held[id] || isPage {
 				return ctx.Err()
 			}
 			var r run
@@ -264,7 +266,7 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 	}
 	err = read(catalog.KeptOpenRuns, 0, mostShownOpen)
 	if err == nil && q.Table != system.DeadLetters {
-		err = read(catalog.KeptRuns, seqDigits, len(all)+mostShownCompleted)
+		err = read(catalog.KeptRuns, flowrun.FinalPrefixLen, len(all)+mostShownCompleted)
 	}
 	return all, err
 }
@@ -284,3 +286,22 @@ func (s *Service) inMemory(shard ident.ShardID, asked func(flow int) bool, steps
 	}
 	return all
 }
+
+// shownJSON returns a record as a JSON object of texts.
+func shownJSON(r record) value.Value {
+	if r == nil {
+		return value.NullValue
+	}
+	plain := make(map[string]*string, len(r))
+	for name, c := range r {
+		plain[name] = c.Text
+	}
+	text, err := json.Marshal(plain)
+	if err != nil {
+		return value.NullValue
+	}
+	return value.NewString(value.JSON, string(text))
+}
+
+// shownCell shortens a value as system.flow_steps shows it.
+func shownCell(c cell) cell { return c.Excerpt(mostShownOutput) }

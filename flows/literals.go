@@ -52,8 +52,8 @@ func checkExecuteHead(p prepared, params []value.Value) error {
 	for param := range text.Params() {
 		if n := param.Number - 1; param.InExecute && n >= 0 && n < len(params) && params[n].IsNull() {
 			ref := p.References[n]
-			return errStuck{strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
-				" is NULL, so it names no user or group; skip the step with WHEN ... IS NOT NULL"}
+			return errStuck(strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
+				" is NULL, so it names no user or group; skip the step with WHEN ... IS NOT NULL")
 		}
 	}
 	return nil

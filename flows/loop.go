@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -19,44 +20,13 @@ import (
 
 // FOR EACH reads all its rows first, so that the steps in the loop can't change which rows it
 // visits. A run may be stored after each step, so it holds only one page of them. The other pages
-// are documents beside it that look like runs in the state loopPage, which lets erasure and
+// are documents beside it that look like runs in the state flowrun.Page, which lets erasure and
 // DROP FLOW treat them like the run itself.
 const (
 	loopPageRows = 32
 	maxLoopRows  = 100_000
 	maxLoopBytes = 32 << 20
-
-	loopPage State = "page"
 )
-
-// loop is the position of a run in a FOR EACH.
-type loop struct {
-	Step  int      `json:"step"`           // index of the FOR EACH step
-	Count int      `json:"count"`          // of all rows
-	At    int      `json:"at"`             // index of the current row
-	Rows  []record `json:"rows,omitempty"` // the page that has it; nil until that is loaded
-
-	Pages string `json:"pages,omitempty"` // key of its pages, if it began in another version
-}
-
-func sizeOfRows(rows []record) (n int) {
-	for _, row := range rows {
-		n += row.size()
-	}
-	return n
-}
-
-// mapLoops returns a copy of loops with f applied to each row.
-func mapLoops(loops []loop, f func(record) record) []loop {
-	loops = slices.Clone(loops)
-	for i := range loops {
-		loops[i].Rows = slices.Clone(loops[i].Rows)
-		for j, row := range loops[i].Rows {
-			loops[i].Rows[j] = f(row)
-		}
-	}
-	return loops
-}
 
 // enclosingLoops returns the indexes of the FOR EACH steps around a step, outermost first.
 func enclosingLoops(steps []ast.FlowStep, step int) (loops []int) {
@@ -99,7 +69,7 @@ func (t *stream) advance(r *run) {
 			return
 		}
 		if l.At++; l.At%loopPageRows == 0 || l.At == l.Count {
-			t.resize(r, -sizeOfRows(l.Rows))
+			t.resize(r, -flowrun.SizeOfRows(l.Rows))
 			l.Rows = nil
 		}
 		if l.At < l.Count {
@@ -114,7 +84,7 @@ func (t *stream) beginLoop(ctx context.Context, r *run, id session.Identity, que
 	record, error,
 ) {
 	t.mu.Lock() // an earlier attempt may have failed after it entered the loop
-	r.Loops = slices.DeleteFunc(r.Loops, func(l loop) bool { return l.Step == r.Step })
+	r.Loops = slices.DeleteFunc(r.Loops, func(l flowrun.Loop) bool { return l.Step == r.Step })
 	t.mu.Unlock()
 	var rows []record
 	held := 0 // bytes that are counted for the run
@@ -124,16 +94,16 @@ func (t *stream) beginLoop(ctx context.Context, r *run, id session.Identity, que
 		t.resize(r, -held)
 	}()
 	err := t.eachRow(ctx, r, id, query, func(row record) error {
-		if len(rows) == maxLoopRows || held+row.size() > maxLoopBytes {
-			return errStuck{fmt.Sprintf("FOR EACH found more than %d rows or %d MiB; select fewer "+
-				"rows or only their keys", maxLoopRows, maxLoopBytes>>20)}
+		if len(rows) == maxLoopRows || held+row.Size() > maxLoopBytes {
+			return errStuck(fmt.Sprintf("FOR EACH found more than %d rows or %d MiB; select fewer "+
+				"rows or only their keys", maxLoopRows, maxLoopBytes>>20))
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if err := t.grow(r, row.size()); err != nil {
+		if err := t.grow(r, row.Size()); err != nil {
 			return err
 		}
-		rows, held = append(rows, row), held+row.size()
+		rows, held = append(rows, row), held+row.Size()
 		return nil
 	})
 	if err == nil && len(rows) > loopPageRows {
@@ -145,11 +115,11 @@ func (t *stream) beginLoop(ctx context.Context, r *run, id session.Identity, que
 	if first := slices.Clone(rows[:min(len(rows), loopPageRows)]); len(first) > 0 {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		r.Loops = append(r.Loops, loop{Step: r.Step, Count: len(rows), Rows: first})
-		held -= sizeOfRows(first)
+		r.Loops = append(r.Loops, flowrun.Loop{Step: r.Step, Count: len(rows), Rows: first})
+		held -= flowrun.SizeOfRows(first)
 	}
-	return record{"rows": cellOf(value.NewBigInt(int64(len(rows)))),
-		skippedColumn: cellOf(value.NewBigInt(0))}, nil
+	return record{"rows": flowrun.CellOf(value.NewBigInt(int64(len(rows)))),
+		skippedColumn: flowrun.CellOf(value.NewBigInt(0))}, nil
 }
 
 // eachRow runs a query of a step, and calls do for each row.
@@ -172,7 +142,7 @@ func (t *stream) eachRow(ctx context.Context, r *run, id session.Identity, query
 			}
 			row := make(record, len(names))
 			for i, name := range names {
-				row[name] = cellOf(res.Columns[i].AsParam(values[i]))
+				row[name] = flowrun.CellOf(res.Columns[i].AsParam(values[i]))
 			}
 			if err := do(row); err != nil {
 				return err
@@ -181,22 +151,15 @@ func (t *stream) eachRow(ctx context.Context, r *run, id session.Identity, query
 	})
 }
 
-const pageInfix = "/page/"
-
 func (r *run) pageName(step, firstRow int) string {
-	return fmt.Sprintf("%s%s%s/%d", r.ID, pageInfix, r.pagesKey(step), firstRow/loopPageRows)
+	return fmt.Sprintf("%s%s%s/%d", r.ID, flowrun.PageInfix, r.pagesKey(step), firstRow/loopPageRows)
 }
 
 // newPage returns an empty page, which is moved, backed up and removed with the run.
 func (r *run) newPage(name string) *run {
-	return &run{ID: name, Flow: r.Flow, Name: r.Name, Version: r.Version, State: loopPage,
-		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted}}
-}
-
-// runOfPage returns the id of the run that a document belongs to, if its name is that of a page.
-func runOfPage(name string) (id string, isPage bool) {
-	id, _, isPage = strings.Cut(name, pageInfix)
-	return id, isPage
+	return &run{Run: flowrun.Run{ID: name, Flow: r.Flow, Name: r.Name, Version: r.Version,
+		State: flowrun.Page,
+		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted}}}
 }
 
 // storePages writes all pages of a loop but the first, over any that an earlier attempt has left.
@@ -225,7 +188,7 @@ func (t *stream) storePages(r *run, rows []record) error {
 func (t *stream) pageWrite(r *run, at int, rows []record) (writeset.Write, error) {
 	t.mu.Lock()
 	page := r.newPage(r.pageName(r.Step, at))
-	page.Loops = []loop{{Step: r.Step, At: at, Rows: rows}}
+	page.Loops = []flowrun.Loop{{Step: r.Step, At: at, Rows: rows}}
 	page.erased, page.Erased = r.erased, r.Erased
 	page = t.redacted(page)
 	t.mu.Unlock()
@@ -251,12 +214,12 @@ func (t *stream) loadPage(r *run) error {
 		return err
 	}
 	if seq == 0 || len(page.Loops) == 0 {
-		return errStuck{"the remaining rows of FOR EACH are no longer stored; cancel the run"}
+		return errStuck("the remaining rows of FOR EACH are no longer stored; cancel the run")
 	}
 	t.mu.Lock()
-	if err = t.grow(r, sizeOfRows(page.Loops[0].Rows)); err == nil {
+	if err = t.grow(r, flowrun.SizeOfRows(page.Loops[0].Rows)); err == nil {
 		l.Rows = page.Loops[0].Rows
-		r.addErased(page.Erased...)
+		r.AddErased(page.Erased...)
 	}
 	t.mu.Unlock()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
@@ -33,7 +34,7 @@ func (t *stream) awaitUnlock(ctx context.Context, r *run, changed <-chan struct{
 	if err := t.record(r); err != nil { // a lock may outlast the request ids of earlier steps
 		return err
 	}
-	t.setState(r, Queued, false)
+	t.setState(r, flowrun.Queued, false)
 	timer := time.NewTimer(lockRecheck)
 	defer timer.Stop()
 	select {

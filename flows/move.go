@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -22,18 +23,7 @@ import (
 // as a prefix. The exception is the step that failed: it may have taken effect although it reported
 // an error, as after a timeout, so it keeps its ids.
 
-// versionMove is what a run needs to continue in another version. It is never changed in place,
-// since copies of the run share it.
-type versionMove struct {
-	Version  int   `json:"version"`
-	Finished []int `json:"finished,omitempty"` // indexes of finished steps that are still ahead
-	// Failed is the position of the step that failed. Key and Call are its earlier keys.
-	Failed string `json:"failed,omitempty"`
-	Key    string `json:"key,omitempty"`
-	Call   string `json:"call,omitempty"`
-}
-
-func (m *versionMove) prefix() string {
+func movePrefix(m *flowrun.VersionMove) string {
 	if m == nil {
 		return ""
 	}
@@ -49,7 +39,7 @@ func (r *run) stepKey() string {
 	if r.Move != nil && r.Move.Failed == position {
 		return r.Move.Key
 	}
-	return r.Move.prefix() + position
+	return movePrefix(r.Move) + position
 }
 
 // callKey is stepKey for HTTP calls, which use the name of the step.
@@ -57,7 +47,7 @@ func (r *run) callKey() string {
 	if r.Move != nil && r.Move.Failed == r.position() {
 		return r.Move.Call
 	}
-	return r.Move.prefix() + r.step().Name + r.iteration()
+	return movePrefix(r.Move) + r.step().Name + r.iteration()
 }
 
 // callID returns the webhook-id of the current step.
@@ -70,7 +60,7 @@ func (r *run) pagesKey(step int) string {
 			return l.Pages
 		}
 	}
-	return r.Move.prefix() + strconv.Itoa(step)
+	return movePrefix(r.Move) + strconv.Itoa(step)
 }
 
 // passFinished advances past a step that the run finished in an earlier version, if it is at one.
@@ -103,7 +93,7 @@ func (r *run) moveTo(v *Version, source *ddl.Table) error {
 	case r.of == nil && begun:
 		return fmt.Errorf("%w; cancel it", errForgotten)
 	case r.of == nil:
-		r.Move = &versionMove{Version: v.Number}
+		r.Move = &flowrun.VersionMove{Version: v.Number}
 		r.Loops, r.Passed, r.Until, r.Since, r.Push = nil, false, time.Time{}, time.Time{}, nil
 	case r.of.Table != v.Table || (r.of.Action == "") != (v.Action == ""):
 		return fmt.Errorf("it was triggered by %s, but version %d is triggered by %s; retry it "+
@@ -114,7 +104,7 @@ func (r *run) moveTo(v *Version, source *ddl.Table) error {
 			"retry it without CURRENT VERSION, or cancel it")
 	default:
 		// The step may have failed after it entered its loop, which its next attempt would undo.
-		r.Loops = slices.DeleteFunc(r.Loops, func(l loop) bool { return l.Step == r.Step })
+		r.Loops = slices.DeleteFunc(r.Loops, func(l flowrun.Loop) bool { return l.Step == r.Step })
 		m := matchSteps(r, v.Steps, source)
 		if err := m.check(); err != nil {
 			return err
@@ -134,12 +124,12 @@ func (r *run) checkConversations() error {
 		if g := r.of.Steps[i].Generate; g != nil {
 			hasTools = hasTools || len(g.Tools) > 0
 			if r.Move != nil && r.Move.Failed == strconv.Itoa(i)+r.iteration() {
-				continued = conversationPrefix + r.Move.Key
+				continued = flowrun.ConversationPrefix + r.Move.Key
 			}
 		}
 	}
 	for name := range r.Outputs {
-		if hasTools && name != continued && strings.HasPrefix(name, conversationPrefix) &&
+		if hasTools && name != continued && strings.HasPrefix(name, flowrun.ConversationPrefix) &&
 			!strings.HasPrefix(name, failedTurnPrefix) {
 			return errors.New("it has called tools in a GENERATE that the current version would not " +
 				"continue, so they could be called again; retry it without CURRENT VERSION, or with a " +
@@ -171,7 +161,7 @@ func (r *run) renameResults(m *stepMatch) {
 
 // reposition sets the run to the first step of the new version that it has not finished.
 func (r *run) reposition(m *stepMatch, version int) {
-	move := &versionMove{Version: version}
+	move := &flowrun.VersionMove{Version: version}
 	failed := m.failedStep()
 	if failed >= 0 {
 		move.Failed, move.Key, move.Call = strconv.Itoa(failed)+r.iteration(), r.stepKey(), r.callKey()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -93,7 +94,7 @@ func loopOf(steps []ast.FlowStep, i int) int {
 
 // active reports whether an old step is a loop that the run is in.
 func (m *stepMatch) active(i int) bool {
-	return slices.ContainsFunc(m.run.Loops, func(l loop) bool { return l.Step == i })
+	return slices.ContainsFunc(m.run.Loops, func(l flowrun.Loop) bool { return l.Step == i })
 }
 
 // finished reports whether the run is past an old step, in the current round of its loops.
@@ -108,7 +109,7 @@ func (m *stepMatch) finished(i int) bool {
 
 // ranBefore reports whether an old step was executed in an earlier round of a loop.
 func (m *stepMatch) ranBefore(i int) bool {
-	return slices.ContainsFunc(m.run.Loops, func(l loop) bool {
+	return slices.ContainsFunc(m.run.Loops, func(l flowrun.Loop) bool {
 		return l.At > 0 && slices.Contains(enclosingLoops(m.old, i), l.Step)
 	})
 }

@@ -93,7 +93,7 @@ func (n *nameResolver) flowHas(of string, path []string) bool {
 	case eachRow:
 		return n.loopNamed(name) >= 0
 	case eventRow:
-		_, always := new(event).columns()[name]
+		_, always := eventRecord(new(event))[name]
 		always = always && !isOriginColumn(name)
 		if tool := n.version.Signature; tool != nil {
 			return always || slices.ContainsFunc(tool.Params,
@@ -202,7 +202,7 @@ func (s *Service) bind(r *run, text string) (prepared, []value.Value, error) {
 		if err != nil {
 			return p, nil, err
 		}
-		v, err := c.value()
+		v, err := c.Value()
 		if err != nil {
 			return p, nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -56,7 +57,8 @@ func (s *Service) checkRecipient(sender ident.UserID, f *Flow) error {
 
 // run returns a run that is to be kept, for whoever leads the shard to find.
 func (f *Flow) run(id string, e event) *run {
-	return &run{ID: id, Flow: f.ID, Name: f.FullName(), Version: f.Number, State: Queued, Event: e}
+	return &run{Run: flowrun.Run{ID: id, Flow: f.ID, Name: f.FullName(), Version: f.Number,
+		State: flowrun.Queued, Event: e}}
 }
 
 // other does a step that runs another flow, and waits for its end.
@@ -88,15 +90,15 @@ func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.
 		return record{}, nil
 	case child == nil:
 		err = t.startChild(ctx, r, id, f, n.Args)
-	case child.State == Completed:
+	case child.State == flowrun.Completed:
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		r.addErased(child.Erased...)
-		return child.outcome(), nil
-	case child.State == Cancelled:
-		err = errStuck{fmt.Sprintf("run %s of %s was cancelled; cancel this run too", child.ID, name)}
-	case child.State == Failed:
-		err = permanent(detail.Sprintf(
+		r.AddErased(child.Erased...)
+		return child.Outcome(), nil
+	case child.State == flowrun.Cancelled:
+		err = errStuck(fmt.Sprintf("run %s of %s was cancelled; cancel this run too", child.ID, name))
+	case child.State == flowrun.Failed:
+		err = flowrun.Permanent(detail.Sprintf(
 			"run %s of %s failed: %s; use RETRY FLOW RUN '%[1]s', then retry this run",
 			child.ID, name, detail.Text{Message: child.Error, Marks: child.ErrorMarks}))
 	}
@@ -116,9 +118,9 @@ func (r *run) nameOf(n *ast.RunFlow) string {
 func (r *run) childID(f *Flow) string { return r.childIDFor(f.ID, r.stepKey()) }
 
 func (r *run) childIDFor(flow int, key string) string {
-	_, s, _, _ := parseRunID(r.ID)
+	parent, _ := flowrun.ParseID(r.ID)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s", r.originalID(), key))
-	return fmt.Sprintf("%d-%d-%d-%x", flow, s, r.Event.Seq, sum[:8])
+	return fmt.Sprintf("%d-%d-%d-%x", flow, parent.Shard, r.Event.Seq, sum[:8])
 }
 
 // startChild queues the run of f that a step waits for.
@@ -164,12 +166,4 @@ func (t *stream) queueChild(child *run) (writeset.Write, error) {
 		}
 	}
 	return catalog.KeptOpenRuns.Put(child.ID, child, 0)
-}
-
-// outcome returns what the last step has come to.
-func (r *run) outcome() record {
-	if len(r.Steps) == 0 {
-		return record{}
-	}
-	return r.Outputs[r.Steps[len(r.Steps)-1].Name]
 }

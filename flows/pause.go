@@ -2,6 +2,8 @@ package flows
 
 import (
 	"errors"
+
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // errPaused ends an attempt between two steps. It does not count as a failure.
@@ -17,6 +19,6 @@ func (t *stream) checkPaused(r *run) error {
 	if err := t.record(r); err != nil {
 		return err
 	}
-	t.setState(r, Queued, false)
+	t.setState(r, flowrun.Queued, false)
 	return errPaused
 }

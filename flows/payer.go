@@ -2,21 +2,15 @@ package flows
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
-
-// The payer of a run is the user who caused it. Its model calls count against that user, and its
-// writes and child runs pass the user on. Without a payer, they count against the user or group
-// that the steps run for. The id is stored like the asker's.
-const payerOutput = "PAYER/"
 
 // NeedsPayer reports whether a change of a table may lead a flow to call a model at the writer's
 // cost. Any flow may, through procedures and other flows. The engine calls this for each write.
@@ -74,7 +68,7 @@ func (p *events) notePayer(r *run) error {
 	if err != nil {
 		return err
 	}
-	payer := cmp.Or(recorded, r.Event.causedBy)
+	payer := cmp.Or(recorded, r.Event.CausedBy)
 	erased, err := t.erased(&event{Owner: payer, Seq: r.Event.Seq})
 	if erased {
 		payer = principal.Visitor
@@ -84,25 +78,16 @@ func (p *events) notePayer(r *run) error {
 }
 
 func (r *run) setPayer(user ident.UserID) {
-	if user == "" || user == commit.NoPayer {
-		return
+	if user != "" && user != commit.NoPayer {
+		r.SetUser(flowrun.PayerOutput, user)
 	}
-	if r.Outputs == nil {
-		r.Outputs = make(map[string]record)
-	}
-	r.Outputs[payerOutput] = record{askerColumn: cellOf(value.NewID(string(user)))}
-}
-
-// payerID returns the stored payer. A run from release 0.4 has only an asker.
-func (r *run) payerID() ident.UserID {
-	return cmp.Or(ident.UserID(r.Outputs[payerOutput][askerColumn].textual()), r.askerID())
 }
 
 // payer returns Identity.Payer for a run of the flow that by has created. Users pay for their own
 // flows, or they could spend the budget of anyone who writes to their rows. Users who are gone
 // share the visitors' budget, so that deleting an account doesn't lift its limit.
 func (s *Service) payer(r *run, by *ddl.User) (ident.UserID, error) {
-	user := r.payerID()
+	user := r.PayerID()
 	if user == "" || by.Role == ident.RoleUser {
 		return "", nil
 	}
@@ -115,7 +100,7 @@ func (s *Service) presentPayer(r *run, user ident.UserID) (ident.UserID, error) 
 	switch {
 	case err != nil:
 		return "", err
-	case u == nil && isAlias(user), u != nil && (u.Deleted != nil || r.Event.Seq <= u.Reused):
+	case u == nil && flowrun.IsAlias(user), u != nil && (u.Deleted != nil || r.Event.Seq <= u.Reused):
 		return principal.Visitor, nil
 	case u != nil && u.Role != ident.RoleUser:
 		return "", nil
@@ -123,14 +108,9 @@ func (s *Service) presentPayer(r *run, user ident.UserID) (ident.UserID, error) 
 	return user, nil
 }
 
-// isAlias reports whether an id has the form that replaces an erased or dropped user's.
-func isAlias(id ident.UserID) bool {
-	return strings.HasPrefix(string(id), "erased-") || strings.HasPrefix(string(id), "dropped-")
-}
-
 // wouldBlockOthers reports whether err refuses a model call to a payer who is not the run's owner.
 // Retries would hold up the runs that other users have caused for that owner.
 func (r *run) wouldBlockOthers(err error) bool {
-	payer := r.payerID()
+	payer := r.PayerID()
 	return detail.ReasonOf(err) == detail.ModelCallLimit && payer != "" && payer != r.Event.Owner
 }

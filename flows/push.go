@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -35,18 +36,6 @@ const (
 // pushColumns are the columns of a PUSH step's result.
 var pushColumns = []string{"sent", "removed", "failed"}
 
-// pushProgress is what the attempts of a PUSH step have achieved. Copies of a run share it, so it
-// is replaced and never changed.
-type pushProgress struct {
-	Settled  []string  `json:"settled,omitempty"` // devices, as named by run.deviceTag
-	Sent     int64     `json:"sent,omitempty"`
-	Removed  int64     `json:"removed,omitempty"`
-	Failed   int64     `json:"failed,omitempty"`
-	Attempts int       `json:"attempts,omitempty"`
-	Problem  string    `json:"problem,omitempty"` // of the last device that failed
-	Next     time.Time `json:"next,omitzero"`     // of the next attempt
-}
-
 // deviceTag identifies a subscription within one run only, since a run may outlive the user.
 func (r *run) deviceTag(id string) string {
 	return strconv.FormatUint(xxhash.Sum64String(r.originalID()+id), 36)
@@ -59,7 +48,7 @@ func pushValues(p *ast.FlowPush) string { return p.User + " AS recipient, " + p.
 func (t *stream) push(ctx context.Context, r *run, id session.Identity, step *ast.FlowPush) (
 	record, error,
 ) {
-	var progress pushProgress
+	var progress flowrun.PushProgress
 	if r.Push != nil {
 		progress = *r.Push
 	}
@@ -75,7 +64,7 @@ func (t *stream) push(ctx context.Context, r *run, id session.Identity, step *as
 		return nil, err
 	}
 	if user == "" {
-		return progress.output(), nil
+		return pushOutput(&progress), nil
 	}
 	deferred, retryAfter, err := t.deliver(ctx, r, user, message, &progress)
 	if err != nil {
@@ -94,21 +83,21 @@ func (t *stream) push(ctx context.Context, r *run, id session.Identity, step *as
 	t.countersOf(r).pushFailed.Add(deferred)
 	if progress.Failed > 0 && progress.Sent == 0 && len(r.Loops) == 0 {
 		t.setPushProgress(r, nil) // RETRY FLOW RUN tries all devices again
-		return nil, errStuck{fmt.Sprintf("no device accepted the notification (attempts: %d): %s; "+
-			"the server's log names the host", progress.Attempts, progress.Problem)}
+		return nil, errStuck(fmt.Sprintf("no device accepted the notification (attempts: %d): %s; "+
+			"the server's log names the host", progress.Attempts, progress.Problem))
 	}
-	return progress.output(), nil
+	return pushOutput(&progress), nil
 }
 
-func (p *pushProgress) output() record {
+func pushOutput(p *flowrun.PushProgress) record {
 	out := make(record)
 	for i, n := range []int64{p.Sent, p.Removed, p.Failed} {
-		out[pushColumns[i]] = cellOf(value.NewBigInt(n))
+		out[pushColumns[i]] = flowrun.CellOf(value.NewBigInt(n))
 	}
 	return out
 }
 
-func (t *stream) setPushProgress(r *run, p *pushProgress) {
+func (t *stream) setPushProgress(r *run, p *flowrun.PushProgress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.Push, r.unchanged = p, false
@@ -144,17 +133,17 @@ func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step 
 	if err != nil {
 		return "", m, err
 	}
-	userKind, name, errUser := values["recipient"].decoded()
-	bodyKind, body, errBody := values["body"].decoded()
+	userKind, name, errUser := values["recipient"].Decoded()
+	bodyKind, body, errBody := values["body"].Decoded()
 	switch err = cmp.Or(errUser, errBody); {
 	case err != nil:
 	case userKind == value.Null || name == "":
-		err = errStuck{"the user of PUSH is NULL or empty; skip the step with WHEN"}
+		err = errStuck("the user of PUSH is NULL or empty; skip the step with WHEN")
 	case bodyKind == value.Null:
-		err = errStuck{"the BODY of PUSH is NULL; give it a default with COALESCE"}
+		err = errStuck("the BODY of PUSH is NULL; give it a default with COALESCE")
 	case len(body) > pushclient.MaxBodyBytes:
-		err = errStuck{fmt.Sprintf("the BODY of PUSH has %d bytes, over the limit of %d; shorten it "+
-			"with LEFT, or send an id and let the app load the rest", len(body), pushclient.MaxBodyBytes)}
+		err = errStuck(fmt.Sprintf("the BODY of PUSH has %d bytes, over the limit of %d; shorten it "+
+			"with LEFT, or send an id and let the app load the rest", len(body), pushclient.MaxBodyBytes))
 	default:
 		user, err = t.recipient(r, step, name)
 	}
@@ -178,16 +167,16 @@ func (t *stream) recipient(r *run, step *ast.FlowPush, name string) (ident.UserI
 		usesOwner = usesOwner || ref.Of == eventRow && strings.EqualFold(ref.Path[0], "owner")
 	}
 	if _, ofGroup := r.Event.Owner.Group(); ofGroup && usesOwner && name == r.Event.Owner.Shown() {
-		return "", errStuck{"EVENT.owner is a group in this run, but PUSH needs a user; push to its " +
-			"members with FOR EACH over system.group_members"}
+		return "", errStuck("EVENT.owner is a group in this run, but PUSH needs a user; push to its " +
+			"members with FOR EACH over system.group_members")
 	}
 	user, err := ident.ParseUserID(name)
 	switch {
 	case by.Role == ident.RoleUser && user != by.ID:
-		return "", errStuck{"a user's flow can push only to that user; use a flow that a dba or a " +
-			"service has created"}
+		return "", errStuck("a user's flow can push only to that user; use a flow that a dba or a " +
+			"service has created")
 	case err != nil:
-		return "", errStuck{"the user of PUSH is not a valid user id"}
+		return "", errStuck("the user of PUSH is not a valid user id")
 	}
 	if dropped, erased, err := t.userGone(r, user, ofEvent); err != nil || dropped || erased {
 		return "", err
@@ -199,13 +188,13 @@ func (t *stream) recipient(r *run, step *ast.FlowPush, name string) (ident.UserI
 	case len(r.Loops) > 0:
 		return "", errSkipRound
 	}
-	return "", errStuck{refused.Error()}
+	return "", errStuck(refused.Error())
 }
 
 // deliver sends to the user's devices that are not settled yet, and updates progress. It returns
 // how many of them need another attempt, and the shortest wait that any of them allows.
 func (t *stream) deliver(ctx context.Context, r *run, user ident.UserID, m pushclient.Message,
-	progress *pushProgress,
+	progress *flowrun.PushProgress,
 ) (deferred int64, retryAfter time.Duration, err error) {
 	devices, ended, err := t.PushStore.Active(ctx, user)
 	if err != nil {
@@ -259,7 +248,8 @@ func keyFor(keys []webpush.Key, public string) webpush.Key {
 }
 
 // noteResult counts the result for one device, and logs its problem in the first attempt.
-func (t *stream) noteResult(r *run, host string, result *pushResult, progress *pushProgress) {
+func (t *stream) noteResult(r *run, host string, result *pushResult, progress *flowrun.PushProgress,
+) {
 	switch result.outcome {
 	case pushAccepted:
 		progress.Sent++

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/privacy"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // A read-only caller sees how far a run has come, but none of its values or errors; see package
@@ -22,8 +23,8 @@ func (r *run) hideValues() {
 		}
 	}
 	for name, out := range r.Outputs {
-		r.Outputs[name] = out.mapped(func(cell) cell {
-			return cellOf(value.NewText(privacy.HiddenFromReadOnly))
+		r.Outputs[name] = out.Mapped(func(cell) cell {
+			return flowrun.CellOf(value.NewText(privacy.HiddenFromReadOnly))
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // Definition describes a flow whose steps are written in Go; see [Register]. On, When
@@ -91,13 +92,13 @@ func Register[Row any](ctx context.Context, db *engine.Engine, id engine.Identit
 			if row.of == nil {
 				continue
 			}
-			text, err := row.of.jsonObject()
+			text, err := jsonObject(row.of)
 			if err == nil {
 				*row.to = new(Row)
 				err = json.Unmarshal(text, *row.to)
 			}
 			if err != nil {
-				return errStuck{fmt.Sprintf("can't decode the row into %T: %v", e.New, err)}
+				return errStuck(fmt.Sprintf("can't decode the row into %T: %v", e.New, err))
 			}
 		}
 		return do(ctx, r, e)
@@ -140,7 +141,7 @@ func Query[Row any](ctx context.Context, r *Run, name, sql string, params ...any
 		all := []json.RawMessage{}
 		err := r.execute(ctx, name, sql, params, func(res *exec.Result) error {
 			if lostRows(res) {
-				return errStuck{lostRowsReason}
+				return errStuck(lostRowsReason)
 			}
 			whole, err := res.Whole(ctx)
 			if err != nil {
@@ -149,9 +150,9 @@ func Query[Row any](ctx context.Context, r *Run, name, sql string, params ...any
 			for _, vals := range whole.Rows {
 				one := make(record, len(vals))
 				for i := range vals {
-					one[whole.Columns[i].Name] = cellOf(vals[i])
+					one[whole.Columns[i].Name] = flowrun.CellOf(vals[i])
 				}
-				text, err := one.jsonObject()
+				text, err := jsonObject(one)
 				if err != nil {
 					return err
 				}
@@ -201,15 +202,15 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 ) error {
 	t, run := r.stream, r.run
 	if !r.busy.CompareAndSwap(false, true) {
-		return errStuck{"step " + name +
-			" started while another step was running; run steps one at a time"}
+		return errStuck("step " + name +
+			" started while another step was running; run steps one at a time")
 	}
 	defer r.busy.Store(false)
 	t.mu.Lock()
 	was, ok := run.Outputs[name]
 	t.mu.Unlock()
 	if ok {
-		_, text, err := was[valueColumn].decoded()
+		_, text, err := was[valueColumn].Decoded()
 		if err != nil {
 			return err
 		}
@@ -232,21 +233,21 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	}
 	text, err := json.Marshal(got)
 	if err != nil {
-		return errStuck{fmt.Sprintf("encode result of step %s: %v", name, err)}
+		return errStuck(fmt.Sprintf("encode result of step %s: %v", name, err))
 	}
 	if len(text) > mostAnswer {
-		return errStuck{fmt.Sprintf("the result of step %s is %d bytes, over the limit of %d; "+
-			"store it in a table and return its key", name, len(text), mostAnswer)}
+		return errStuck(fmt.Sprintf("the result of step %s is %d bytes, over the limit of %d; "+
+			"store it in a table and return its key", name, len(text), mostAnswer))
 	}
-	var input stepInput
+	var input flowrun.StepInput
 	for _, p := range params {
-		kind := textInput
+		kind := flowrun.TextInput
 		if v, err := value.Infer(p); err == nil {
 			kind = kindOfInput(v)
 		}
-		input.add(fmt.Sprint(p), kind)
+		input.Add(fmt.Sprint(p), kind)
 	}
-	result := record{valueColumn: textCell(value.JSON, string(text))}
+	result := record{valueColumn: flowrun.TextCell(value.JSON, string(text))}
 	if err := t.done(run, name, result, input, from); err != nil {
 		return err
 	}
@@ -291,7 +292,7 @@ func (t *stream) program(r *run) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			t.Logger.Error("a flow panicked", "flow", r.Name, "run", r.ID, "stack", string(debug.Stack()))
-			err = errStuck{fmt.Sprint("the program panicked: ", p)}
+			err = errStuck(fmt.Sprint("the program panicked: ", p))
 		}
 	}()
 	ctx := r.ctx
@@ -309,10 +310,10 @@ func (t *stream) program(r *run) (err error) {
 }
 
 // jsonObject returns a record as encoding/json reads it: numbers are numbers.
-func (r record) jsonObject() (json.RawMessage, error) {
+func jsonObject(r record) (json.RawMessage, error) {
 	all := make(map[string]json.RawMessage, len(r))
 	for name, c := range r {
-		v, err := c.value()
+		v, err := c.Value()
 		if err != nil {
 			return nil, err
 		}

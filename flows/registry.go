@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -77,19 +78,16 @@ func (s *Service) latest(ctx context.Context, id int) (*Flow, error) {
 	return s.flow(id), err
 }
 
-// lastIDName is the document of catalog.KeptCursors with the number of the newest flow.
-const lastIDName = "last_flow"
-
 // nextID returns a number that no flow has had, and the write that takes it. It is ahead of the
 // seconds that have passed, so that the flows of a backup fit in beside those of another server.
 func (s *Service) nextID() (int, writeset.Write, error) {
 	var id int
-	seq, err := s.Get(catalog.KeptCursors, lastIDName, &id)
+	seq, err := s.Get(catalog.KeptCursors, flowrun.LastFlowName, &id)
 	if err != nil {
 		return 0, writeset.Write{}, err
 	}
 	highest, _, _ := s.defs.Load().byID.Max()
 	id = max(id, highest, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1
-	w, err := catalog.KeptCursors.Put(lastIDName, id, seq)
+	w, err := catalog.KeptCursors.Put(flowrun.LastFlowName, id, seq)
 	return id, w, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,25 +13,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // A restore writes the documents of runs under new ids, before their flow's definition; see
 // core/backup/flow_runs_restore.go.
-
-// restoredRun is what a restore adds to a run's document.
-type restoredRun struct {
-	ID string    `json:"id"` // that the run had before its first restore
-	At time.Time `json:"at"`
-	// Written has the sorted keys of steps whose writes are in the backup, although the document may
-	// be from before them. The request ids that would recognize those writes are not restored.
-	Written []string `json:"written,omitempty"`
-	// Pending is set if the backup had no document, and the restore made the run from its change.
-	Pending bool `json:"pending,omitempty"`
-	// Labels is set if each of the run's restores brought back the history and its labels.
-	Labels bool `json:"labels,omitempty"`
-}
 
 // RunBuilder returns a function that makes the document of the run which a change in a backup
 // starts, or nil if it starts none. The function also gets the shard that made the change, and the
@@ -65,13 +52,7 @@ type restoredChange struct {
 func (f *Flow) skipsBacklog() bool { return f.Replay > 0 && f.Begun == f.ReplayedAt }
 
 // discards reports whether r is the untried run of a restored change that the flow now skips.
-func (f *Flow) discards(r *run) bool {
-	return f.skipsBacklog() && r.Restored != nil && r.Restored.Pending &&
-		r.Step == 0 && r.Attempts == 0 && r.Since.IsZero()
-}
-
-// resultPrefix and a step's key name the output with the recorded result of a restored write.
-const resultPrefix = "RESULT/"
+func (f *Flow) discards(r *run) bool { return f.skipsBacklog() && r.Untried() }
 
 // lostInRestore reports whether a step's writes were restored, but no rows that it returned.
 func (r *run) lostInRestore(key string) bool {
@@ -80,15 +61,12 @@ func (r *run) lostInRestore(key string) bool {
 
 // restoredResult returns the rows of a restored write, or nil if they are not available.
 func (r *run) restoredResult(key string) *exec.Result {
-	if !r.wroteBeforeRestore(key) {
+	text, seq, ok := r.WriteResult(key)
+	if !ok || !r.wroteBeforeRestore(key) {
 		return nil
 	}
-	stored := r.Outputs[resultPrefix+key]
-	_, text, ofText := stored["v1"].decoded()
-	_, digits, _ := stored["seq"].decoded()
-	seq, ofSeq := strconv.ParseInt(digits, 10, 64)
-	a, err := commit.RecordedAnswer([]byte(text), clock.Seq(seq))
-	if cmp.Or(ofText, ofSeq, err) != nil || a.Rows == nil || a.Dropped {
+	a, err := commit.RecordedAnswer([]byte(text), seq)
+	if err != nil || a.Rows == nil || a.Dropped {
 		return nil // a step that needs them fails with errResultLost
 	}
 	return &exec.Result{Columns: a.Columns, Rows: a.Rows}
@@ -119,8 +97,8 @@ func (r *run) endedBeforeRestore() bool {
 	return r.Restored != nil && r.Ended.Before(r.Restored.At)
 }
 
-var errResultLost = errStuck{"the write was made just before the backup that the run was " +
-	"restored from, and the rows that it returned are not in the backup"}
+var errResultLost = errStuck("the write was made just before the backup that the run was " +
+	"restored from, and the rows that it returned are not in the backup")
 
 // lostColumn is the only column of a result whose columns are unknown.
 const lostColumn = "*"
@@ -129,7 +107,7 @@ const lostColumn = "*"
 func lostResult(sql string) record {
 	if upper := strings.ToUpper(sql); strings.Contains(upper, "RETURNING") ||
 		strings.Contains(upper, "CALL") {
-		return record{lostColumn: droppedCell(errResultLost.why)}
+		return record{lostColumn: flowrun.DroppedCell(string(errResultLost))}
 	}
 	return nil
 }
@@ -137,10 +115,10 @@ func lostResult(sql string) record {
 // restoredChild returns a child that had ended in the backup, which stores its result among the
 // outputs of its parent. It returns nil if there is none.
 func (r *run) restoredChild(id string) *run {
-	hash := id[strings.LastIndexByte(id, '-')+1:]
-	for _, state := range []State{Completed, Cancelled} {
-		if out, ok := r.Outputs[string(state)+"/"+hash]; ok {
-			return &run{ID: id, State: state, Steps: []done{{}}, Outputs: map[string]record{"": out}}
+	for _, state := range []flowrun.State{flowrun.Completed, flowrun.Cancelled} {
+		if out, ok := r.Outputs[flowrun.ChildOutput(id, state)]; ok {
+			return &run{Run: flowrun.Run{ID: id, State: state, Steps: []flowrun.FinishedStep{{}},
+				Outputs: map[string]record{"": out}}}
 		}
 	}
 	return nil
@@ -162,8 +140,8 @@ func (sh *shard) expectRestored(f *Flow, isNew bool) error {
 		func(_ string, _ clock.Seq, decode func(any) error) error {
 			var r run
 			err := decode(&r)
-			if err == nil && r.State != loopPage && sh.has(&r) &&
-				(isNew && r.State != Failed || f.discards(&r)) {
+			if err == nil && r.State != flowrun.Page && sh.has(&r) &&
+				(isNew && r.State != flowrun.Failed || f.discards(&r)) {
 				sh.stream(f.ID).expect(&r)
 			}
 			return err
@@ -175,6 +153,6 @@ const restoreGrace = time.Hour
 
 // awaitsFlow reports whether a document belongs to a restore that may still be running.
 func (s *Service) awaitsFlow(decode func(any) error) bool {
-	var r struct{ Restored *restoredRun }
+	var r struct{ Restored *flowrun.Restored }
 	return decode(&r) == nil && r.Restored != nil && s.Now().Sub(r.Restored.At) < restoreGrace
 }

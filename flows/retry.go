@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -31,7 +32,7 @@ func (s *Service) retry(ctx context.Context, c *statement.Call, n *ast.RetryFlow
 
 // retryHere retries one run of a shard that this node leads.
 func (s *Service) retryHere(ctx context.Context, shard ident.ShardID, q *question) (string, error) {
-	if flow, _, _, _ := parseRunID(q.Retry); q.Current {
+	if flow := flowrun.FlowOf(q.Retry); q.Current {
 		if _, err := s.latest(ctx, flow); err != nil {
 			return "", err
 		}
@@ -40,7 +41,7 @@ func (s *Service) retryHere(ctx context.Context, shard ident.ShardID, q *questio
 	if err != nil {
 		return "", err
 	}
-	if r.State != Failed {
+	if r.State != flowrun.Failed {
 		return "", fault.New(fault.InvalidParameter, "run %s is %s; only failed runs can be retried",
 			r.ID, r.State)
 	}
@@ -75,7 +76,7 @@ func (s *Service) requeue(r *run, f *Flow, current bool) (refused error) {
 	case r.of == nil:
 		return fmt.Errorf("%w; add CURRENT VERSION", errForgotten)
 	}
-	r.State, r.Attempts, r.Error, r.ErrorMarks, r.Ended = Queued, 0, "", "", time.Time{}
+	r.State, r.Attempts, r.Error, r.ErrorMarks, r.Ended = flowrun.Queued, 0, "", "", time.Time{}
 	return nil
 }
 
@@ -185,7 +186,7 @@ func (s *Service) planRetries(ctx context.Context, shard ident.ShardID, f *Flow,
 		}
 		r := new(run)
 		err := cmp.Or(ctx.Err(), decode(r))
-		if err != nil || r.State != Failed || !owners.Has(r.Event.Owner) {
+		if err != nil || r.State != flowrun.Failed || !owners.Has(r.Event.Owner) {
 			return err
 		}
 		r.of = f.version(r.Version)

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -261,7 +262,7 @@ func (t *stream) holdIfSuspended(r *run, outcome error) (again bool, err error) 
 // hold keeps a run in its lane, so that the owner's runs stay in order, until it can continue.
 func (t *stream) hold(r *run) error {
 	t.mu.Lock()
-	r.State = Queued
+	r.State = flowrun.Queued
 	t.mu.Unlock()
 	// The hold may outlast the request ids that keep finished steps from being repeated.
 	if err := t.record(r); err != nil {
@@ -295,9 +296,9 @@ func (t *stream) release(r *run, f *Flow) error {
 		}
 		begun := r.Step > 0 || len(r.Steps) > 0
 		if v.source() != f.source() || begun && !reflect.DeepEqual(v.Steps, f.Steps) {
-			return errStuck{fmt.Sprintf("the creator of version %d of the flow lost a right, and "+
+			return errStuck(fmt.Sprintf("the creator of version %d of the flow lost a right, and "+
 				"version %d has other steps or another source; use RETRY FLOW RUN once %s has the "+
-				"right again, or REPLAY FLOW", v.Number, f.Number, v.By)}
+				"right again, or REPLAY FLOW", v.Number, f.Number, v.By))
 		}
 		v = &f.Version
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -50,26 +51,8 @@ const (
 	maxRoundAge = keepFailed - 24*time.Hour
 )
 
-// roundProgress is the stored state of a round. Copies of a run share it, so it is replaced and
-// never changed.
-type roundProgress struct {
-	Shards   []shardProgress `json:"shards"` // of the shards of users, in order
-	Depth    int             `json:"depth,omitempty"`
-	Commits  uint64          `json:"commits,omitempty"` // of all shards, when the rest began
-	Error    string          `json:"error,omitempty"`   // why a shard did not answer
-	Finished bool            `json:"finished,omitempty"`
-}
-
-// shardProgress is how far a round has come in one shard.
-type shardProgress struct {
-	Started  int64 `json:"started,omitempty"` // runs
-	Skipped  int64 `json:"skipped,omitempty"` // owners whose previous run had not ended
-	Listed   bool  `json:"listed,omitempty"`  // no owner is left to get a run
-	Finished bool  `json:"finished,omitempty"`
-}
-
-// totals adds up the shards, and counts those that are finished.
-func (p *roundProgress) totals() (started, skipped int64, finished int) {
+// roundTotals adds up the shards, and counts those that are finished.
+func roundTotals(p *flowrun.RoundProgress) (started, skipped int64, finished int) {
 	for _, s := range p.Shards {
 		started, skipped = started+s.Started, skipped+s.Skipped
 		if s.Finished {
@@ -81,8 +64,9 @@ func (p *roundProgress) totals() (started, skipped int64, finished int) {
 
 // reachedAll reports whether a round has started the runs of all its owners. From then on, overlap
 // applies to each owner alone. p may be nil.
-func (p *roundProgress) reachedAll() bool {
-	return p != nil && !slices.ContainsFunc(p.Shards, func(s shardProgress) bool { return !s.Listed })
+func reachedAll(p *flowrun.RoundProgress) bool {
+	return p != nil &&
+		!slices.ContainsFunc(p.Shards, func(s flowrun.ShardProgress) bool { return !s.Listed })
 }
 
 // isRound reports whether a run starts the runs of owners. A step that runs a FOR EACH flow for
@@ -98,11 +82,11 @@ func (t *stream) advanceRound(r *run) error {
 		return err
 	}
 	if t.Now().Sub(r.Event.Time) > maxRoundAge {
-		return errStuck{"the round began more than 29 days ago; use RUN FLOW to start a new one"}
+		return errStuck("the round began more than 29 days ago; use RUN FLOW to start a new one")
 	}
 	if r.Restored != nil {
-		return errStuck{"the round was restored from a backup, which does not record the owners " +
-			"that have had their run; use RUN FLOW to start a new round for all owners"}
+		return errStuck("the round was restored from a backup, which does not record the owners " +
+			"that have had their run; use RUN FLOW to start a new round for all owners")
 	}
 	t.from(r)
 	if r.Round == nil || !r.Round.Finished {
@@ -117,9 +101,9 @@ func (t *stream) advanceRound(r *run) error {
 	if _, errs := t.askShards(r.ctx, forget); cmp.Or(errs...) != nil {
 		return errWait{t.Now().Add(errorRest)}
 	}
-	started, skipped, _ := r.Round.totals()
-	return t.done(r, roundStep, record{"runs": cellOf(value.NewBigInt(started)),
-		"skipped": cellOf(value.NewBigInt(skipped))}, stepInput{}, r.Since)
+	started, skipped, _ := roundTotals(r.Round)
+	return t.done(r, roundStep, record{"runs": flowrun.CellOf(value.NewBigInt(started)),
+		"skipped": flowrun.CellOf(value.NewBigInt(skipped))}, flowrun.StepInput{}, r.Since)
 }
 
 // startBatches asks each shard for a batch, and updates the round's progress. It returns an errWait
@@ -128,7 +112,8 @@ func (t *stream) startBatches(r *run) error {
 	if _, err := t.ownerTables(r.of.Each); err != nil {
 		return err
 	}
-	before := cmp.Or(r.Round, &roundProgress{Depth: r.Event.Depth}) // a wait resets the run's depth
+	// A wait resets the depth in the event.
+	before := cmp.Or(r.Round, &flowrun.RoundProgress{Depth: r.Event.Depth})
 	order := &roundOrder{Round: r.ID, Version: r.Version, Event: r.Event}
 	order.Event.Depth = before.Depth
 	reports, errs := t.askShards(r.ctx, order)
@@ -137,7 +122,8 @@ func (t *stream) startBatches(r *run) error {
 		return cmp.Or(r.ctx.Err(), error(errWait{t.Now().Add(errorRest)}))
 	}
 	shards := t.DB.Layout().Users()
-	now := &roundProgress{Shards: make([]shardProgress, len(shards)), Depth: before.Depth}
+	now := &flowrun.RoundProgress{Shards: make([]flowrun.ShardProgress, len(shards)),
+		Depth: before.Depth}
 	copy(now.Shards, before.Shards)
 	var busy time.Duration
 	var commitsAfterRest uint64
@@ -147,12 +133,12 @@ func (t *stream) startBatches(r *run) error {
 			now.Error = fmt.Sprintf("shard %d: %s", shards[i], fault.Excerpt(errs[i].Error(), 500))
 			continue
 		}
-		changed = changed || report.Busy > 0 || report.shardProgress != now.Shards[i]
-		now.Shards[i], busy = report.shardProgress, max(busy, report.Busy)
+		changed = changed || report.Busy > 0 || report.ShardProgress != now.Shards[i]
+		now.Shards[i], busy = report.ShardProgress, max(busy, report.Busy)
 		commitsAfterRest += report.CommitsBefore
 		now.Commits += report.CommitsAfter
 	}
-	_, _, finished := now.totals()
+	_, _, finished := roundTotals(now)
 	now.Finished = finished == len(now.Shards)
 	t.mu.Lock()
 	r.Round = now
@@ -200,7 +186,7 @@ func (r *run) describeRound() string {
 	if r.Round == nil {
 		return text + " is starting"
 	}
-	started, skipped, finished := r.Round.totals()
+	started, skipped, finished := roundTotals(r.Round)
 	text += fmt.Sprintf(" has started %d runs and finished %d of %d shards", started, finished,
 		len(r.Round.Shards))
 	if skipped > 0 {
@@ -251,7 +237,7 @@ func (s *Service) oldestRound(f *Flow) (oldest *run, err error) {
 					return err
 				}
 				r.of = f.version(r.Version)
-				if r.isRound() && r.State != Failed && r.State != loopPage &&
+				if r.isRound() && r.State != flowrun.Failed && r.State != flowrun.Page &&
 					(oldest == nil || r.Event.Time.Before(oldest.Event.Time)) {
 					oldest = r
 				}
@@ -274,7 +260,7 @@ func (t *stream) awaitPrevious(r *run) error {
 	if err != nil {
 		return err
 	}
-	if now := t.from(r); open > 0 && previous.State != Failed {
+	if now := t.from(r); open > 0 && previous.State != flowrun.Failed {
 		return errWait{now.Add(min(max(now.Sub(r.Since)/4, time.Second), time.Minute))}
 	}
 	t.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -37,9 +38,9 @@ const (
 	batchStall    = time.Second // without any run ending
 	batchPoll     = 20 * time.Millisecond
 
-	ownerInfix   = "-o"                 // in the id of an owner's run, before the owner's hash
-	cursorSuffix = pageInfix + "owners" // of the name of a cursor's document
-	afterIDs     = "~"                  // sorts after each character of an id
+	ownerInfix   = "-o"                         // in the id of an owner's run, before the owner's hash
+	cursorSuffix = flowrun.PageInfix + "owners" // of the name of a cursor's document
+	afterIDs     = "~"                          // sorts after each character of an id
 )
 
 // roundOrder asks the leader of a shard for the next batch of a round.
@@ -52,23 +53,11 @@ type roundOrder struct {
 
 // batchReport answers a roundOrder.
 type batchReport struct {
-	shardProgress
+	flowrun.ShardProgress
 	Busy time.Duration `json:"busy,omitempty"` // how long the batch took; 0 if there was none
 	// The shard's count of commits, before and after the batch.
 	CommitsBefore uint64 `json:"commits_before,omitempty"`
 	CommitsAfter  uint64 `json:"commits_after,omitempty"`
-}
-
-// roundCursor is the position of a round in a shard. It is stored in a run's page (see loop.go),
-// which is neither listed nor run, and which erasure and DROP FLOW find.
-type roundCursor struct {
-	Next    ident.UserID `json:"next,omitempty"`    // the first owner that was not looked at
-	Listed  bool         `json:"listed,omitempty"`  // there is none
-	Pending []string     `json:"pending,omitempty"` // hashes of the last batch's runs
-	Started int64        `json:"started,omitempty"`
-	Skipped int64        `json:"skipped,omitempty"`
-	// Earlier has the prefixes of the rounds that had unfinished runs when this one began.
-	Earlier []string `json:"earlier,omitempty"`
 }
 
 // batch is one roundOrder in one shard.
@@ -83,7 +72,7 @@ type batch struct {
 	stream  *stream        // nil if the flow has no runs here
 	fence   writeset.Write // of the shard's lease, which a split ends
 
-	cursor   roundCursor
+	cursor   flowrun.RoundCursor
 	cursorAt clock.Seq // of its document; 0 for none
 
 	condition *ddl.Table
@@ -93,14 +82,14 @@ type batch struct {
 func (s *Service) roundHere(ctx context.Context, id ident.ShardID, order *roundOrder) (
 	report batchReport, err error,
 ) {
-	flow, _, _, ok := parseRunID(order.Round)
+	round, ok := flowrun.ParseID(order.Round)
 	if !ok {
 		return report, fault.New(fault.MalformedRequest, "%.60q is not the id of a round", order.Round)
 	}
 	unique := strings.SplitN(order.Round, "-", 3)[2]
 	b := &batch{Service: s, order: order, shard: id, root: rootOf(s.DB.Layout(), id)}
-	b.prefix = fmt.Sprintf("%d-%d-%s%s", flow, b.root, unique, ownerInfix)
-	page := run{Cursor: &b.cursor}
+	b.prefix = fmt.Sprintf("%d-%d-%s%s", round.Flow, b.root, unique, ownerInfix)
+	page := run{Run: flowrun.Run{Cursor: &b.cursor}}
 	if b.cursorAt, err = s.On(id).Get(catalog.KeptOpenRuns, b.cursorName(), &page); err != nil {
 		return report, err
 	}
@@ -113,7 +102,7 @@ func (s *Service) roundHere(ctx context.Context, id ident.ShardID, order *roundO
 		}
 		return report, err
 	}
-	if err := b.prepare(ctx, flow); err != nil {
+	if err := b.prepare(ctx, round.Flow); err != nil {
 		return report, err
 	}
 	report.CommitsBefore = s.Log.Changes(id)
@@ -122,8 +111,8 @@ func (s *Service) roundHere(ctx context.Context, id ident.ShardID, order *roundO
 	}
 	report.CommitsAfter = s.Log.Changes(id)
 	c := &b.cursor
-	report.shardProgress = shardProgress{Started: c.Started, Skipped: c.Skipped, Listed: c.Listed,
-		Finished: c.Listed && len(c.Pending) == 0}
+	report.ShardProgress = flowrun.ShardProgress{Started: c.Started, Skipped: c.Skipped,
+		Listed: c.Listed, Finished: c.Listed && len(c.Pending) == 0}
 	return report, nil
 }
 
@@ -184,9 +173,10 @@ func (b *batch) run(ctx context.Context) (busy time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
-	w, err := catalog.KeptOpenRuns.Put(b.cursorName(), &run{ID: b.cursorName(), Flow: b.flow.ID,
-		Name: b.flow.FullName(), Version: b.version.Number, State: loopPage, Cursor: &b.cursor,
-		Event: event{Shard: b.shard, Seq: b.order.Event.Seq, Time: b.order.Event.Time}}, b.cursorAt)
+	w, err := catalog.KeptOpenRuns.Put(b.cursorName(), &flowrun.Run{ID: b.cursorName(),
+		Flow: b.flow.ID, Name: b.flow.FullName(), Version: b.version.Number, State: flowrun.Page,
+		Cursor: &b.cursor,
+		Event:  event{Shard: b.shard, Seq: b.order.Event.Seq, Time: b.order.Event.Time}}, b.cursorAt)
 	if err != nil {
 		return 0, err
 	}
@@ -240,7 +230,7 @@ func (b *batch) stillPending(hashes []string, queuedAt clock.Seq) (pending []str
 	defer v.Release()
 	open := catalog.KeptOpenRuns.On(b.shard)
 	for _, hash := range hashes {
-		r := struct{ State State }{Queued}
+		r := struct{ State flowrun.State }{flowrun.Queued}
 		seq, err := open.Seq(b.DB, v, b.prefix+hash)
 		if err == nil && seq > queuedAt {
 			_, err = open.Get(b.DB, v, b.prefix+hash, &r)
@@ -248,7 +238,7 @@ func (b *batch) stillPending(hashes []string, queuedAt clock.Seq) (pending []str
 		if err != nil {
 			return nil, err
 		}
-		if seq > 0 && (r.State == Queued || r.State == Running) {
+		if seq > 0 && (r.State == flowrun.Queued || r.State == flowrun.Running) {
 			pending = append(pending, hash)
 		}
 	}
@@ -341,7 +331,7 @@ func (b *batch) runFor(ctx context.Context, v *store.View, owner ident.UserID) (
 func (b *batch) isStored(v *store.View, r *run) (bool, error) {
 	seq, err := catalog.KeptOpenRuns.On(b.shard).Seq(b.DB, v, r.ID)
 	if err == nil && seq == 0 {
-		seq, err = catalog.KeptRuns.On(b.shard).Seq(b.DB, v, r.docName())
+		seq, err = catalog.KeptRuns.On(b.shard).Seq(b.DB, v, r.FinalName())
 	}
 	return seq > 0, err
 }
@@ -374,7 +364,7 @@ func (b *batch) previousRun(v *store.View, owner ident.UserID) (*run, error) {
 	for _, prefix := range slices.Backward(b.cursor.Earlier) {
 		r := new(run)
 		seq, err := catalog.KeptOpenRuns.On(b.shard).Get(b.DB, v, ownerRunID(prefix, owner), r)
-		if err != nil || seq > 0 && r.State != Failed {
+		if err != nil || seq > 0 && r.State != flowrun.Failed {
 			return r, err
 		}
 	}
@@ -398,7 +388,7 @@ func (t *stream) mayHaveRunsOf(owner ident.UserID) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.shares[keyOf(owner)] != nil
+	return t.shares[flowrun.KeyOf(owner)] != nil
 }
 
 // unfinishedRounds returns the prefixes of the flow's rounds that have unfinished runs in the
@@ -409,8 +399,9 @@ func (b *batch) unfinishedRounds(v *store.View) (prefixes []string, err error) {
 		err := catalog.KeptOpenRuns.On(b.shard).Between(b.DB, v, from, all+afterIDs, false,
 			func(name string, _ clock.Seq, decode func(any) error) error {
 				round, _, ofOwner := strings.Cut(name, ownerInfix)
-				var r struct{ State State }
-				if err := decode(&r); err != nil || !ofOwner || r.State == Failed || r.State == loopPage {
+				var r struct{ State flowrun.State }
+				if err := decode(&r); err != nil || !ofOwner ||
+					r.State == flowrun.Failed || r.State == flowrun.Page {
 					return err
 				}
 				prefixes, from = append(prefixes, round+ownerInfix), round+ownerInfix+afterIDs

@@ -79,7 +79,7 @@ type secretValues struct {
 	used    map[string]string
 }
 
-var errNoSecret = errStuck{"the flow has no secret"}
+var errNoSecret = errStuck("the flow has no secret")
 
 // get returns a secret that must exist.
 func (v *secretValues) get(name string) (string, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -48,7 +49,7 @@ type shard struct {
 	adopted    clock.Seq    // up to here the runs that others have queued are known
 	busy       bool         // the last changes have made somebody read the store
 	replays    map[int]int  // the last replay of each flow that has begun here
-	stored     positions
+	stored     flowrun.Positions
 	storedAt   clock.Seq // of the row that has stored
 	woken      bool      // a stream was woken since then
 	// The conditions that were evaluated since then, and the catalogue at the first of them.
@@ -62,19 +63,7 @@ type shard struct {
 	deadLetters map[int]int64 // by flow
 }
 
-// positions is how far flows and topics have come in a shard, as catalog.KeptCursors has it. Those
-// that are not named are at Seen.
-type positions struct {
-	Seen    clock.Seq         `json:"seen"`
-	Flows   map[int]clock.Seq `json:"flows,omitempty"`
-	Topics  map[int]clock.Seq `json:"topics,omitempty"`
-	Replays map[int]int       `json:"replays,omitempty"`
-	// Backlogs refines Flows, which has the oldest cursor of each flow for release 0.2.
-	Backlogs map[int]backlog `json:"backlogs,omitempty"`
-}
-
 const (
-	positionsName = "positions"
 	// readPause follows changes that made somebody read the store. A busy shard would otherwise be
 	// read once for each commit, which takes processor time from writes.
 	readPause  = 2 * time.Millisecond
@@ -82,8 +71,6 @@ const (
 	storeIdle  = time.Minute // how far Seen may lag while no flow has anything to do
 	// maxUnrecorded is how many conditions a shard evaluates before it stores its positions.
 	maxUnrecorded = 1024
-	// lateFlow is how long an earlier leader may have gone on without knowing of a definition.
-	lateFlow = 30 * time.Second
 )
 
 // begin reads how far the flows have come, and the runs that have not ended.
@@ -99,7 +86,7 @@ func (sh *shard) begin() error {
 	}
 	sh.begun = sh.adopted
 	sh.queue.RequireJournal(sh.begun)
-	sh.storedAt, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, positionsName, &sh.stored)
+	sh.storedAt, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, flowrun.PositionsName, &sh.stored)
 	if err != nil {
 		return err
 	}
@@ -128,9 +115,9 @@ func (sh *shard) begin() error {
 		if err := decode(&r); err != nil || !sh.has(&r) {
 			return err
 		}
-		if r.State == Failed {
+		if r.State == flowrun.Failed {
 			sh.addDeadLetters(r.Flow, 1)
-		} else if r.State != loopPage {
+		} else if r.State != flowrun.Page {
 			sh.stream(r.Flow).expect(&r)
 		}
 		return nil
@@ -140,7 +127,7 @@ func (sh *shard) begin() error {
 	}
 	for _, f := range defs.all() {
 		for _, from := range []clock.Seq{f.Begun, f.From} {
-			if sh.seen.Time().Sub(from.Time()) < lateFlow {
+			if sh.seen.Time().Sub(from.Time()) < flowrun.LateFlow {
 				sh.catchUp(f, from)
 			}
 		}
@@ -350,17 +337,17 @@ func (sh *shard) adopt() error {
 			sh.countDeadLetters(&c)
 			// Decoding each large run would hold up all flows of the shard.
 			if c.New == nil || len(c.New.Payload) > largeValue &&
-				!bytes.Contains(c.New.Payload, []byte(`"state":"`+Queued+`"`)) {
+				!bytes.Contains(c.New.Payload, []byte(`"state":"`+flowrun.Queued+`"`)) {
 				continue
 			}
 			var r run
 			if err := catalog.KeptOpenRuns.Decode(*c.New, &r); err != nil {
 				return err
 			}
-			if id, isPage := runOfPage(r.ID); isPage && r.Approval != nil {
+			if id, isPage := flowrun.RunOfPage(r.ID); isPage && r.Approval != nil {
 				sh.hurryRun(id)
 			}
-			if r.State != Queued || !sh.has(&r) {
+			if r.State != flowrun.Queued || !sh.has(&r) {
 				continue
 			}
 			if defs := sh.defs.Load(); defs != sh.known { // its flow may be new
@@ -382,12 +369,12 @@ func (sh *shard) adopt() error {
 
 // store writes how far the flows and topics have come, if that has changed.
 func (sh *shard) store() error {
-	now := positions{Seen: sh.seen, Flows: make(map[int]clock.Seq), Topics: sh.feed.Cursors(),
-		Replays: maps.Clone(sh.replays), Backlogs: make(map[int]backlog)}
+	now := flowrun.Positions{Seen: sh.seen, Flows: make(map[int]clock.Seq), Topics: sh.feed.Cursors(),
+		Replays: maps.Clone(sh.replays), Backlogs: make(map[int]flowrun.Backlog)}
 	for id, t := range sh.streams {
 		b, behind := t.position(sh.seen)
 		if behind {
-			now.Flows[id] = b.oldest()
+			now.Flows[id] = b.Oldest()
 		}
 		if len(b.Owners) > 0 {
 			now.Backlogs[id] = b
@@ -395,13 +382,13 @@ func (sh *shard) store() error {
 	}
 	same := sh.storedAt > 0 && !sh.woken && now.Seen.Time().Sub(sh.stored.Seen.Time()) < storeIdle &&
 		maps.Equal(now.Flows, sh.stored.Flows) && maps.Equal(now.Topics, sh.stored.Topics) &&
-		maps.EqualFunc(now.Backlogs, sh.stored.Backlogs, func(a, b backlog) bool {
+		maps.EqualFunc(now.Backlogs, sh.stored.Backlogs, func(a, b flowrun.Backlog) bool {
 			return maps.Equal(a.Owners, b.Owners)
 		})
 	if same && !sh.mustRecordEvaluations() || sh.none() {
 		return nil
 	}
-	w, err := catalog.KeptCursors.Put(positionsName, now, sh.storedAt)
+	w, err := catalog.KeptCursors.Put(flowrun.PositionsName, now, sh.storedAt)
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (sh *shard) mayStart(f *Flow, c *candidate) bool {
 	}
 	if when.usesEvent && !c.hasEvent {
 		e := event{Seq: c.Seq, Owner: c.Owner, Action: recent.Action(c.Op), Time: c.Seq.Time().UTC()}
-		if c.hasEvent = e.putValues(c.values) == nil; !c.hasEvent {
+		if c.hasEvent = putEventValues(&e, c.values) == nil; !c.hasEvent {
 			return true
 		}
 	}

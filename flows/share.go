@@ -1,10 +1,9 @@
 package flows
 
 import (
-	"hash/fnv"
-
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // A stream holds a bounded number of runs in memory, and divides that room among the owners of the
@@ -59,20 +58,10 @@ func (u *usage) add(d usage, sign int) {
 	u.waitingBytes += sign * d.waitingBytes
 }
 
-// ownerKey is a short hash of an owner's id. It is stored in place of the id, so that an erasure
-// has nothing to remove. Owners with the same key have one share.
-type ownerKey uint32
-
-func keyOf(owner ident.UserID) ownerKey {
-	h := fnv.New32a()
-	h.Write([]byte(owner)) // a hash never returns an error
-	return ownerKey(h.Sum32())
-}
-
 // share is an owner's part of a stream. It exists while the owner has runs or lags, and is guarded
 // by the stream's lock.
 type share struct {
-	key  ownerKey
+	key  flowrun.OwnerKey
 	used usage
 	due  []*alarm // stored runs that are due, but found no room
 
@@ -90,7 +79,7 @@ type share struct {
 
 // shareOf returns an owner's share, which the caller must use or pass to tidy.
 // REQUIRES: t.mu is held.
-func (t *stream) shareOf(key ownerKey) *share {
+func (t *stream) shareOf(key flowrun.OwnerKey) *share {
 	s := t.shares[key]
 	if s == nil {
 		s = &share{key: key}
@@ -156,7 +145,7 @@ func (t *stream) roomForChanges(s *share, bytes int) int {
 func (t *stream) admits(owner ident.UserID, seq clock.Seq, bytes int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := t.shareOf(keyOf(owner))
+	s := t.shareOf(flowrun.KeyOf(owner))
 	defer t.tidy(s)
 	if t.roomForChanges(s, bytes) > 0 {
 		return true

@@ -2,12 +2,12 @@ package flows
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -55,17 +55,17 @@ func (sh *shard) admitWrite(writes []writeset.Write) (release func(), err error)
 
 // errTooLarge fails a run whose values take more than maxRunBytes, or than one command holds.
 func errTooLarge(bytes int) error {
-	return errStuck{fmt.Sprintf("the run is too large to be stored: its row and the results of "+
+	return errStuck(fmt.Sprintf("the run is too large to be stored: its row and the results of "+
 		"its steps take %d bytes, and the limit is %d (%d as JSON in a cluster) or the largest "+
 		"write that the storage accepts; read large values by key in the statement that needs them",
-		bytes, maxRunBytes, maxClusterWrite)}
+		bytes, maxRunBytes, maxClusterWrite))
 }
 
 // dropUnusedColumns drops the large values of NEW and OLD that no step can refer to. It looks
 // for any of the column's names anywhere in the text, so it may keep too much but never too little.
 func (r *run) dropUnusedColumns(source *ddl.Table) {
 	unused := func(column string, c cell) bool {
-		return c.Text != nil && (len(*c.Text) > largeValue || r.of.DropTexts && c.isText()) &&
+		return c.Text != nil && (len(*c.Text) > largeValue || r.of.DropTexts && isText(c)) &&
 			!slices.ContainsFunc(r.of.Steps, func(s ast.FlowStep) bool {
 				text := strings.ToLower(strings.Join(queriesOf(&s), " "))
 				return s.Program || slices.ContainsFunc(columnHistory(source, column),
@@ -75,7 +75,7 @@ func (r *run) dropUnusedColumns(source *ddl.Table) {
 	for _, row := range []record{r.Event.New, r.Event.Old} {
 		for column, c := range row {
 			if unused(column, c) { // the run may yet move to another version; see stream.release
-				row[column] = droppedCell("the version of the flow that began the run did not use it")
+				row[column] = flowrun.DroppedCell("the version of the flow that began the run did not use it")
 			}
 		}
 	}
@@ -85,27 +85,16 @@ func (r *run) dropUnusedColumns(source *ddl.Table) {
 // letter; RETRY FLOW RUN helps if the remaining steps use none of the dropped values. If the run is
 // in memory, the lock of its stream must be held.
 func (s *Service) dropLargeValues(r *run) {
-	if !r.State.ended() {
-		r.fail(s.Now(), errTooLarge(r.size()))
+	if !r.State.Ended() {
+		r.fail(s.Now(), errTooLarge(r.Size()))
 	}
-	r.mapValues(func(c cell) cell {
+	r.MapValues(func(c cell) cell {
 		if c.Text != nil && len(*c.Text) > droppedValue {
-			return droppedCell("the run was too large")
+			return flowrun.DroppedCell("the run was too large")
 		}
 		return c
 	})
 	r.shrunk = true
-}
-
-// mapValues replaces each value of a run. It does not change the maps, which copies may share.
-func (r *run) mapValues(f func(cell) cell) {
-	e := &r.Event
-	e.New, e.Old, e.About = e.New.mapped(f), e.Old.mapped(f), e.About.mapped(f)
-	r.Outputs = maps.Clone(r.Outputs)
-	for name, out := range r.Outputs {
-		r.Outputs[name] = out.mapped(f)
-	}
-	r.Loops = mapLoops(r.Loops, func(row record) record { return row.mapped(f) })
 }
 
 // dropFinishedValues reduces a completed run to what system.flow_steps shows of it, and the result
@@ -115,10 +104,10 @@ func (r *run) dropFinishedValues() {
 		r.Event.About = nil // the label of the change
 	}
 	r.Event.New, r.Event.Old = nil, nil
-	r.dropConversations()
-	r.removeTexts()
-	outcome := r.outcome()
-	r.mapValues(func(c cell) cell { return c.excerpt(mostShownOutput) })
+	r.DropConversations()
+	r.Redact(flowrun.Redaction{ParentEnded: r.parentEnded})
+	outcome := r.Outcome()
+	r.MapValues(shownCell)
 	if r.Parent != "" && r.Tool == nil && len(r.Steps) > 0 {
 		r.Outputs[r.Steps[len(r.Steps)-1].Name] = outcome
 	}

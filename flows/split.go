@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -22,8 +23,6 @@ import (
 //   - Under one lease, a shard has the same owners throughout. It ignores the documents of others,
 //     which it stores until it is pruned.
 //   - Runs without an owner never move.
-
-const birthsName = "births" // in catalog.KeptCursors; the split writes it
 
 // splitView is a shard's place in the layout, as of its lease.
 type splitView struct {
@@ -45,7 +44,7 @@ func (sh *shard) loadSplit() error {
 	if sh.split.owners, err = v.Owners(sh.id); err != nil {
 		return err
 	}
-	_, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, birthsName, &sh.split.births)
+	_, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, flowrun.BirthsName, &sh.split.births)
 	return err
 }
 
@@ -85,7 +84,7 @@ func (s *Service) checkOwner(id ident.ShardID, r *run) error {
 // ownerFence is checkOwner as the condition of a write that is made without the lease. It reads a
 // document of the run's owner that never exists.
 func ownerFence(r *run) writeset.Write {
-	w := catalog.KeptOpenRuns.Of(r.Event.Owner).Delete(r.ID+pageInfix, 0)
+	w := catalog.KeptOpenRuns.Of(r.Event.Owner).Delete(r.ID+flowrun.PageInfix, 0)
 	w.Op = command.Check
 	return w
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -34,11 +35,11 @@ func (s *Service) countOutcome(r *run) {
 		return
 	}
 	switch r.State {
-	case Completed:
+	case flowrun.Completed:
 		s.countersOf(r).completed.Add(1)
-	case Failed:
+	case flowrun.Failed:
 		s.countersOf(r).failed.Add(1)
-	case Cancelled:
+	case flowrun.Cancelled:
 		s.countersOf(r).cancelled.Add(1)
 	}
 }
@@ -124,7 +125,7 @@ func (t *stream) lag() (lag time.Duration) {
 		overdue(a.at)
 	}
 	for _, r := range t.runs {
-		if r.State != Queued {
+		if r.State != flowrun.Queued {
 			continue
 		}
 		if overdue(r.Next); r.kept == 0 {
@@ -149,7 +150,7 @@ func (sh *shard) addDeadLetters(flow int, n int64) {
 }
 
 // failedMark is in the document of a dead letter only, since quotes in values are escaped.
-var failedMark = []byte(`"state":"` + Failed + `"`)
+var failedMark = []byte(`"state":"` + flowrun.Failed + `"`)
 
 // countDeadLetters updates the count for a change of catalog.KeptOpenRuns.
 func (sh *shard) countDeadLetters(c *feed.Change) {
@@ -164,7 +165,7 @@ func (sh *shard) countDeadLetters(c *feed.Change) {
 	if err != nil { // not the name of a run
 		return
 	}
-	if flow, _, _, _ := parseRunID(name.Str()); is {
+	if flow := flowrun.FlowOf(name.Str()); is {
 		sh.addDeadLetters(flow, 1)
 	} else {
 		sh.addDeadLetters(flow, -1)

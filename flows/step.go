@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -25,7 +26,7 @@ func (t *stream) steps(r *run) (err error) {
 		if p := recover(); p != nil {
 			t.Logger.Error("a step panicked", "flow", r.Name, "run", r.ID, "panic", p,
 				"stack", string(debug.Stack()))
-			err = errStuck{"internal error; see the server's log for details"}
+			err = errStuck("internal error; see the server's log for details")
 		}
 	}()
 	if err := t.checkErased(r); err != nil {
@@ -216,12 +217,13 @@ func (t *stream) from(r *run) time.Time {
 }
 
 // done adds the result of a step to its run. out is nil for a step that never returns rows.
-func (t *stream) done(r *run, name string, out record, input stepInput, from time.Time) error {
+func (t *stream) done(r *run, name string, out record, input flowrun.StepInput, from time.Time,
+) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if out == nil {
 		out = record{}
-	} else if err := t.grow(r, out.size()); err != nil {
+	} else if err := t.grow(r, out.Size()); err != nil {
 		return err
 	} else {
 		r.unsavedRead = true
@@ -230,19 +232,20 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 		r.Outputs = make(map[string]record)
 	}
 	if earlier, repeated := r.Outputs[name]; repeated { // a loop keeps only its latest round
-		t.resize(r, -earlier.size())
-		r.Steps = slices.DeleteFunc(r.Steps, func(d done) bool { return d.Name == name })
+		t.resize(r, -earlier.Size())
+		r.Steps = slices.DeleteFunc(r.Steps, func(d flowrun.FinishedStep) bool { return d.Name == name })
 	}
 	r.Outputs[name] = out
 	if r.step().Generate != nil {
-		t.dropOutput(r, conversationPrefix+r.stepKey())
+		t.dropOutput(r, flowrun.ConversationPrefix+r.stepKey())
 		r.callPaid, r.Approval = false, nil
 	}
 	if input.Kinds == nil {
-		input.Kinds = []inputKind{}
+		input.Kinds = []flowrun.InputKind{}
 	}
 	now := t.Now()
-	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
+	r.Steps = append(r.Steps, flowrun.FinishedStep{Name: name, StepInput: input, At: now.UTC(),
+		Took: now.Sub(from).Milliseconds()})
 	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
 	r.Error, r.ErrorMarks = "", ""
 	r.Passed, r.Until, r.Push, r.Child = false, time.Time{}, nil, ""
@@ -323,13 +326,13 @@ func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) 
 		}
 		if len(first) == 0 {
 			for i, name := range names {
-				first[name] = cellOf(res.Columns[i].AsParam(row[i]))
+				first[name] = flowrun.CellOf(res.Columns[i].AsParam(row[i]))
 			}
 		}
 	}
 	if len(first) == 0 && lostRows(res) {
 		for _, name := range names {
-			first[name] = droppedCell(lostRowsReason)
+			first[name] = flowrun.DroppedCell(lostRowsReason)
 		}
 	}
 	return first, nil
@@ -368,7 +371,7 @@ func (t *stream) execute(ctx context.Context, r *run, id session.Identity, step,
 		return sink(res)
 	}
 	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
-		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1, Label: r.label()}
+		RequestID: flowrun.RequestPrefix + r.ID + "/" + step, Depth: r.Event.Depth + 1, Label: r.label()}
 	return t.Run(ctx, id, req, func(res *exec.Result) error {
 		if t.unpaid.Add(res.Affected / rowsPerRequest); res.Rows == nil && !r.atToolResult() {
 			return nil

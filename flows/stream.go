@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -46,8 +47,8 @@ type stream struct {
 	runs     map[string]*run
 	used     usage
 	budget   *userBudget // that used is counted in
-	shares   map[ownerKey]*share
-	lagging  map[ownerKey]*share // those with unread changes or due runs
+	shares   map[flowrun.OwnerKey]*share
+	lagging  map[flowrun.OwnerKey]*share // those with unread changes or due runs
 	lanes    map[string]*lane
 	waiting  alarms // runs that have a document and are not in memory
 	settled  []*run // runs that workers are done with, to be written
@@ -59,7 +60,7 @@ type stream struct {
 func newStream(sh *shard, flow int) *stream {
 	t := &stream{shard: sh, flowID: flow, wake: make(chan struct{}, 1), read: sh.seen,
 		target: sh.seen, runs: make(map[string]*run), lanes: make(map[string]*lane),
-		shares: make(map[ownerKey]*share), lagging: make(map[ownerKey]*share)}
+		shares: make(map[flowrun.OwnerKey]*share), lagging: make(map[flowrun.OwnerKey]*share)}
 	t.ctx, t.cancel = context.WithCancel(sh.ctx)
 	return t
 }
@@ -106,7 +107,7 @@ func (t *stream) expect(r *run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// While nobody watched, its call may have been decided or have ended, or its row was stopped.
-	r.hurried = r.Approval.pending() || r.Child != ""
+	r.hurried = r.Approval.Pending() || r.Child != ""
 	t.setAlarm(alarmOf(r))
 }
 
@@ -271,10 +272,10 @@ func (t *stream) loadRun(f *Flow, a *alarm) (err error) {
 	if f != nil && f.discards(r) {
 		r.markCancelled(t.Now())
 	}
-	if f == nil || r.kept == 0 || r.State == Failed { // dropped, erased, or it has had its turn
+	if f == nil || r.kept == 0 || r.State == flowrun.Failed { // dropped, erased or already run
 		return nil
 	}
-	r.unchanged = r.State == Waiting
+	r.unchanged = r.State == flowrun.Waiting
 	if r.of = f.version(r.Version); r.of == nil {
 		r.fail(t.Now(), errForgotten)
 	}
@@ -293,7 +294,7 @@ func (t *stream) fill(f *Flow, batch *recent.Batch) (more bool, err error) {
 	unread := t.unreadOwners()
 	t.mu.Unlock()
 	page, err := t.readPage(f, batch, from, pageRuns,
-		func(key ownerKey) bool { return !unread[key] })
+		func(key flowrun.OwnerKey) bool { return !unread[key] })
 	if fault.Is(err, fault.CursorTooOld) {
 		if page.Next, err = t.afterGap(f, from); page.Next == 0 {
 			return false, err
@@ -318,10 +319,12 @@ var errRedefined = errors.New("the flow was changed meanwhile")
 
 // readPage returns the flow's next changes of some owners. batch may be nil.
 func (t *stream) readPage(f *Flow, batch *recent.Batch, from clock.Seq, limit int,
-	owners func(ownerKey) bool,
+	owners func(flowrun.OwnerKey) bool,
 ) (page feed.Page, err error) {
 	follows := f.follows(from)
-	wanted := func(of *ddl.Table, u ident.UserID) bool { return follows(of, u) && owners(keyOf(u)) }
+	wanted := func(of *ddl.Table, u ident.UserID) bool {
+		return follows(of, u) && owners(flowrun.KeyOf(u))
+	}
 	page, shared := batch.Page(from, wanted)
 	if !shared {
 		page, err = t.Feed.ReadOf(t.ctx, t.id, from, limit, wanted)

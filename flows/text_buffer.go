@@ -35,8 +35,8 @@ func (b *textBuffer) publish(piece string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.text.Len()+len(piece) > mostAnswer {
-		return errStuck{fmt.Sprintf("the text is longer than the limit of %d bytes; ask the service "+
-			"for a shorter one", mostAnswer)}
+		return errStuck(fmt.Sprintf("the text is longer than the limit of %d bytes; ask the service "+
+			"for a shorter one", mostAnswer))
 	}
 	b.text.WriteString(piece)
 	select {

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -19,14 +20,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
-
-// toolCall marks a run that a model has started; see generate_flow.go. Its SQL runs as its asker.
-// The flow's creator lends it only the HTTP steps, whose hosts are constants.
-type toolCall struct {
-	ID        string `json:"id,omitempty"` // see stableCallID
-	Label     string `json:"label,omitempty"`
-	DropTexts bool   `json:"drop_texts,omitempty"` // inherited from the parent's flow
-}
 
 // The columns of a tool's outcome. Those of a query have lower-case names.
 const (
@@ -54,7 +47,7 @@ var errToolStep = fault.New(fault.Unsupported, "a flow with parameters is a tool
 // checkTool refuses a tool that could act for anybody but its asker.
 func (v *Version) checkTool() error {
 	for _, param := range v.Signature.Params {
-		if _, taken := new(event).columns()[param.Name]; taken {
+		if _, taken := eventRecord(new(event))[param.Name]; taken {
 			return fault.New(fault.InvalidSQL, "parameter %s would hide EVENT.%[1]s; rename it, for "+
 				"example to p_%[1]s", param.Name)
 		}
@@ -90,8 +83,8 @@ func (t *stream) admitToolRequest(ctx context.Context, r *run, id session.Identi
 			return err
 		}
 		if !role.Writes() {
-			return permanent(fault.New(fault.PermissionDenied, "the user who asked is not a writer in "+
-				"the group, so the tool sends no request; cancel the run"))
+			return flowrun.Permanent(fault.New(fault.PermissionDenied, "the user who asked is not a "+
+				"writer in the group, so the tool sends no request; cancel the run"))
 		}
 	}
 	return t.Wiring.NoteLabel(ctx, &row.Origin{Author: id.Caller, Label: r.label()},
@@ -115,7 +108,7 @@ func (t *stream) selectToolResult(ctx context.Context, r *run, id session.Identi
 			named.Columns[i].Name = name
 		}
 		rows, err := toolResult(ctx, &named)
-		out = record{toolResultColumn: textCell(value.Text, rows)}
+		out = record{toolResultColumn: flowrun.TextCell(value.Text, rows)}
 		return err
 	})
 	return out, err
@@ -153,17 +146,17 @@ func (r *run) isPastAnEffect() bool {
 
 // toolOutput returns what the model gets of a completed run.
 func (r *run) toolOutput() string {
-	out := r.outcome()
-	text := cmp.Or(out[toolResultColumn].textual(), out["body"].textual())
+	out := r.Outcome()
+	text := cmp.Or(out[toolResultColumn].Textual(), out["body"].Textual())
 	switch {
-	case out["body"].Kind == droppedKind || r.shrunk:
+	case out["body"].Kind == flowrun.DroppedKind || r.shrunk:
 		return "The call succeeded, but its result is too large to show."
 	case out[toolResultColumn].Text != nil:
 		return text
 	case r.step().HTTP != nil && len(out) > 0:
 		text = "Status " + *out["status"].Text + "\n" + text
 	default:
-		text = out.jsonOf().Text()
+		text = shownJSON(out).Text()
 	}
 	if len(text) > maxToolResultBytes {
 		return fault.Excerpt(text, maxToolResultBytes) + resultIsCut
@@ -171,17 +164,19 @@ func (r *run) toolOutput() string {
 	return text
 }
 
-func toolPageName(parent, child string) string { return parent + pageInfix + "tool/" + child }
+func toolPageName(parent, child string) string {
+	return parent + flowrun.PageInfix + "tool/" + child
+}
 
 // toolPage returns the write that hands the outcome of an ended run to its parent.
 func (r *run) toolPage() (writeset.Write, error) {
 	page := r.newPage(toolPageName(r.Parent, r.ID))
 	page.Erased, page.Tool = r.Erased, r.Tool
-	page.Outputs = map[string]record{askerOutput: r.Outputs[askerOutput]} // for an erasure
-	if r.State == Completed {
-		page.Event.About = record{toolResultColumn: textCell(value.Text, r.toolOutput())}
+	page.SetOutput(flowrun.AskerOutput, r.Outputs[flowrun.AskerOutput]) // for an erasure
+	if r.State == flowrun.Completed {
+		page.Event.About = record{toolResultColumn: flowrun.TextCell(value.Text, r.toolOutput())}
 	} else {
-		page.Event.About = record{toolFailureColumn: textCell(value.Text, r.toolFailure())}
+		page.Event.About = record{toolFailureColumn: flowrun.TextCell(value.Text, r.toolFailure())}
 	}
 	return catalog.KeptOpenRuns.Put(page.ID, page, 0)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -64,7 +65,7 @@ func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
 	if keep <= 0 {
 		keep = keepCompleted
 	}
-	below := docName(clock.SeqAt(s.Now().Add(-keep)), "")
+	below := flowrun.FinalName(clock.SeqAt(s.Now().Add(-keep)), "")
 	for left := trimChunk; left == trimChunk; {
 		err := system.Retry(ctx, func() error {
 			v := s.DB.View()
@@ -103,7 +104,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	err = catalog.KeptOpenRuns.On(n).EachNamed(s.DB, v, func(_ ident.UserID, name string,
 		seq clock.Seq, decode func(any) error,
 	) error {
-		flow, _, _, _ := parseRunID(name)
+		flow := flowrun.FlowOf(name)
 		var r run
 		if strings.HasSuffix(name, cursorSuffix) { // its round is in another shard
 			err := decode(&r)
@@ -112,7 +113,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 			}
 			return err
 		}
-		if id, isPage := runOfPage(name); isPage {
+		if id, isPage := flowrun.RunOfPage(name); isPage {
 			open, err := catalog.KeptOpenRuns.On(n).Seq(s.DB, v, id)
 			if err == nil && (open == 0 || dropped(flow) && !s.awaitsFlow(decode)) {
 				old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
@@ -129,7 +130,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 			return err
 		}
 		if abandoned || dropped(flow) && !s.awaitsFlow(decode) ||
-			r.State == Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
+			r.State == flowrun.Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
 			old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
 		}
 		return nil
@@ -137,9 +138,10 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	if err != nil {
 		return nil, err
 	}
-	err = catalog.KeptCursors.On(n).Between(s.DB, v, lastTimePrefix, lastTimePrefix+"~", false,
+	const prefix = flowrun.LastTimePrefix
+	err = catalog.KeptCursors.On(n).Between(s.DB, v, prefix, prefix+"~", false,
 		func(name string, seq clock.Seq, _ func(any) error) error {
-			flow, err := strconv.Atoi(strings.TrimPrefix(name, lastTimePrefix))
+			flow, err := strconv.Atoi(strings.TrimPrefix(name, flowrun.LastTimePrefix))
 			if err == nil && dropped(flow) {
 				old = append(old, catalog.KeptCursors.Delete(name, seq))
 			}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -26,13 +27,13 @@ func isOriginColumn(name string) bool {
 }
 
 // setOrigin adds the origin of a change, which may be nil, to its event.
-func (e *event) setOrigin(o *row.Origin) {
+func setOrigin(e *event, o *row.Origin) {
 	if o == nil {
 		return
 	}
 	e.Undo = o.Kind == row.ByUndo
 	if o.Label != "" {
-		e.About = record{labelColumn: cellOf(value.NewText(o.Label))}
+		e.About = record{labelColumn: flowrun.CellOf(value.NewText(o.Label))}
 	}
 }
 

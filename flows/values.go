@@ -2,43 +2,20 @@ package flows
 
 import (
 	"strings"
-	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
-// event is what has happened.
-type event struct {
-	Shard  ident.ShardID `json:"shard"`
-	Seq    clock.Seq     `json:"seq"`
-	Owner  ident.UserID  `json:"owner,omitempty"`
-	Action string        `json:"action"` // INSERT, UPDATE, DELETE, SCHEDULE, RUN, or of the system
-	Time   time.Time     `json:"time"`
-	New    record        `json:"new,omitempty"`
-	Old    record        `json:"old,omitempty"`
-	About  record        `json:"about,omitempty"` // of an action or RUN FLOW, or a change's label
-	Undo   bool          `json:"undo,omitempty"`  // see undo.go
-	Depth  int           `json:"depth,omitempty"` // see depth.go
-	// Imported is set if the change brings a row that has been answered; see noteImport.
-	Imported bool `json:"imported,omitempty"`
-	// FromFile is set if the change is a row of kalam import; see keepImportedText.
-	FromFile bool `json:"from_file,omitempty"`
-	// Adopted is set by a restore that gave the run to a group created after Seq: the group's start.
-	Adopted clock.Seq `json:"adopted,omitempty"`
-
-	causedBy ident.UserID // the payer of an action whose request records none
-}
-
-// columns returns the event itself as a row.
-func (e *event) columns() record {
-	r := record{"seq": cellOf(value.NewBigInt(int64(e.Seq))),
-		"owner":  cellOf(value.NewID(e.Owner.Shown())),
-		"action": cellOf(value.NewText(e.Action)), "time": cellOf(value.NewTimestamp(e.Time)),
+// eventRecord returns the event itself as a row.
+func eventRecord(e *event) record {
+	r := record{"seq": flowrun.CellOf(value.NewBigInt(int64(e.Seq))),
+		"owner":  flowrun.CellOf(value.NewID(e.Owner.Shown())),
+		"action": flowrun.CellOf(value.NewText(e.Action)),
+		"time":   flowrun.CellOf(value.NewTimestamp(e.Time)),
 		"object": {}, "outcome": {}, "detail": {},
-		undoColumn: cellOf(value.NewBool(e.Undo)), labelColumn: {}}
+		undoColumn: flowrun.CellOf(value.NewBool(e.Undo)), labelColumn: {}}
 	for name, c := range e.About {
 		r[name] = c
 	}
@@ -55,9 +32,9 @@ func (r *run) lookup(of string, path []string) (cell, error) {
 	case oldRow:
 		in = r.Event.Old
 	case eventRow:
-		in = r.Event.columns()
+		in = eventRecord(&r.Event)
 	case runRow:
-		in = record{"id": cellOf(value.NewText(r.originalID()))}
+		in = record{"id": flowrun.CellOf(value.NewText(r.originalID()))}
 	case eachRow:
 		in = r.loopRow(strings.ToLower(path[0]))
 	case stepRow:
@@ -70,7 +47,7 @@ func (r *run) lookup(of string, path []string) (cell, error) {
 	if c, ok := in[name]; ok || len(in) == 0 {
 		return c, nil // NULL where there is no such row
 	}
-	if c := in[lostColumn]; c.Kind == droppedKind {
+	if c := in[lostColumn]; c.Kind == flowrun.DroppedKind {
 		return c, nil
 	}
 	return cell{}, fault.New(fault.ColumnNotFound, "%s.%s does not exist in this run; %s, then "+

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -40,7 +41,7 @@ func (t *stream) nextPoll(r *run, end time.Time) error {
 
 // hurryRun is stream.hurry for a run of any flow.
 func (sh *shard) hurryRun(id string) {
-	flow, _, _, _ := parseRunID(id)
+	flow := flowrun.FlowOf(id)
 	if t := sh.streamIn(sh.id, flow); t != nil {
 		t.hurry(id)
 	}
@@ -55,13 +56,13 @@ func (t *stream) waitForTime(ctx context.Context, r *run, id session.Identity, e
 		if err != nil {
 			return nil, err
 		}
-		at, err := out["until_time"].value()
+		at, err := out["until_time"].Value()
 		if err != nil {
 			return nil, err
 		}
 		if at.IsNull() {
-			return nil, errStuck{"the value of WAIT UNTIL TIME is NULL or not a time; check its " +
-				"columns and time zones, or give it a default with COALESCE"}
+			return nil, errStuck("the value of WAIT UNTIL TIME is NULL or not a time; check its " +
+				"columns and time zones, or give it a default with COALESCE")
 		}
 		t.mu.Lock()
 		r.Until = time.UnixMicro(at.Int()).UTC()
@@ -70,5 +71,5 @@ func (t *stream) waitForTime(ctx context.Context, r *run, id session.Identity, e
 	if t.Now().Before(r.Until) {
 		return nil, errWait{r.Until}
 	}
-	return record{"time": cellOf(value.NewTimestamp(r.Until))}, nil
+	return record{"time": flowrun.CellOf(value.NewTimestamp(r.Until))}, nil
 }

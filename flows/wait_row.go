@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // A GENERATE step that waits for a tool must notice that its row was stopped or deleted. It polls,
@@ -19,7 +20,7 @@ const wakesPerTick = 8
 
 type watchKey struct {
 	table ident.TableID
-	owner ownerKey
+	owner flowrun.OwnerKey
 }
 
 type rowWatch struct {
@@ -41,7 +42,7 @@ func (g *generation) watchRow(ctx context.Context, wait error) error {
 	if err != nil {
 		return err
 	}
-	t.watches.add(watchKey{table.ID, keyOf(r.Event.Owner)}, r.ID)
+	t.watches.add(watchKey{table.ID, flowrun.KeyOf(r.Event.Owner)}, r.ID)
 	if err := g.row.checkRow(ctx); err != nil { // for a change just before that
 		return err
 	}
@@ -67,13 +68,13 @@ func (ws *rowWatches) add(key watchKey, run string) {
 func (ws *rowWatches) has(table ident.TableID, owner ident.UserID) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	return ws.all[watchKey{table, keyOf(owner)}] != nil
+	return ws.all[watchKey{table, flowrun.KeyOf(owner)}] != nil
 }
 
 func (ws *rowWatches) noteChange(table ident.TableID, owner ident.UserID) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if w := ws.all[watchKey{table, keyOf(owner)}]; w != nil {
+	if w := ws.all[watchKey{table, flowrun.KeyOf(owner)}]; w != nil {
 		w.stale = len(w.runs)
 	}
 }

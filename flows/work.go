@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -26,7 +27,7 @@ func (r *run) laneName() string {
 		return r.ID
 	}
 	if r.Tool != nil { // or all who ask in a SHARED table would wait for each other
-		return string(r.askerID())
+		return string(r.AskerID())
 	}
 	return string(r.Event.Owner)
 }
@@ -39,15 +40,15 @@ func (t *stream) add(r *run) {
 		return
 	}
 	t.runs[r.ID] = r
-	r.share, r.used = t.shareOf(keyOf(r.Event.Owner)), usage{runs: 1, bytes: r.size()}
+	r.share, r.used = t.shareOf(flowrun.KeyOf(r.Event.Owner)), usage{runs: 1, bytes: r.Size()}
 	if t.count(r.share, r.used, 1); r.share.turnstile == nil {
 		r.share.turnstile = make(chan struct{}, 1)
 	}
-	if r.State.ended() {
+	if r.State.Ended() {
 		t.settle(r)
 		return
 	}
-	r.State = Queued
+	r.State = flowrun.Queued
 	name := r.laneName()
 	if t.lanes[name] == nil {
 		t.lanes[name] = new(lane)
@@ -103,7 +104,7 @@ func (t *stream) finish(r *run) bool {
 			return t.ctx.Err() == nil
 		}
 		t.mu.Lock()
-		r.State, r.place = Running, place
+		r.State, r.place = flowrun.Running, place
 		t.mu.Unlock()
 		locksChanged := t.Catalog.Snapshot().MigrationLocksChanged()
 		err := t.attempt(r)
@@ -224,10 +225,10 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 	var wait errWait
 	switch {
 	case err == nil:
-		r.State, r.Ended, r.Next = Completed, t.Now().UTC(), time.Time{}
+		r.State, r.Ended, r.Next = flowrun.Completed, t.Now().UTC(), time.Time{}
 		return 0
 	case errors.As(err, &wait):
-		r.State, r.Next, r.Attempts, r.Error, r.ErrorMarks = Waiting, wait.until.UTC(), 0, "", ""
+		r.State, r.Next, r.Attempts, r.Error, r.ErrorMarks = flowrun.Waiting, wait.until.UTC(), 0, "", ""
 		r.countWait(wait.until)
 		return 0
 	case r.isToolRefusal(err):
@@ -284,7 +285,7 @@ var busyBackoff = retry.Backoff{Min: 100 * time.Millisecond, Max: 15 * time.Seco
 // retryAfter marks a run for another attempt, and returns the delay. REQUIRES: t.mu is held.
 func (t *stream) retryAfter(r *run, delay time.Duration, err error) time.Duration {
 	delay = withJitter(delay)
-	r.State, r.Next = Retrying, t.Now().Add(delay).UTC()
+	r.State, r.Next = flowrun.Retrying, t.Now().Add(delay).UTC()
 	r.Error, r.ErrorMarks = detail.Excerpt(err, maxErrorBytes)
 	return delay
 }
@@ -292,7 +293,7 @@ func (t *stream) retryAfter(r *run, delay time.Duration, err error) time.Duratio
 // settle hands a run that has ended or waits to the stream's goroutine. REQUIRES: t.mu is held.
 func (t *stream) settle(r *run) {
 	t.endWork(r)
-	if r.State == Waiting && r.unchanged { // its document says so already
+	if r.State == flowrun.Waiting && r.unchanged { // its document says so already
 		t.forget(r)
 		t.kick()
 		return
@@ -308,7 +309,7 @@ func (t *stream) settle(r *run) {
 // forget takes a run whose document is written out of memory. REQUIRES: t.mu is held.
 func (t *stream) forget(r *run) {
 	delete(t.runs, r.ID)
-	if r.State == Waiting {
+	if r.State == flowrun.Waiting {
 		t.setAlarm(alarmOf(r))
 	}
 	t.count(r.share, r.used, -1)
