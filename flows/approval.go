@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -109,7 +110,7 @@ func (g *generation) requestApproval(ctx context.Context, tool ast.ProcedureRef,
 // run was restored or the row misrepresents the call. It must precede an attempt's writeParts.
 func (g *generation) renewApproval(ctx context.Context) error {
 	t, r := g.stream, g.run
-	calls, n := g.pendingCalls()
+	calls, n := g.PendingCalls()
 	if !r.Approval.Pending() || n == len(calls) || g.Parts == "" {
 		return nil
 	}
@@ -135,7 +136,7 @@ func showsCall(parts, id string, call modelapi.ToolCall) (shown bool) {
 	var input any
 	// Whatever can't be decoded stays nil, on both sides.
 	_ = json.Unmarshal([]byte(parts), &list)
-	_ = json.Unmarshal(jsonOrString(call.Arguments), &input)
+	_ = json.Unmarshal(chat.JSONOrString(call.Arguments), &input)
 	for _, p := range list {
 		if a, _ := p["approval"].(map[string]any); a["id"] != id {
 			continue
@@ -179,7 +180,7 @@ func (g *generation) storeApproval(ctx context.Context, n int, a *flowrun.Approv
 	}
 	previous := g.run.Approval
 	set(a)
-	g.setApproval(n, approvalPart{ID: a.ID, Approved: a.Approved, Reason: a.Reason})
+	g.SetApproval(n, chat.Approval{ID: a.ID, Approved: a.Approved, Reason: a.Reason})
 	if err := g.save(); err != nil {
 		set(previous)
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
@@ -61,7 +62,7 @@ func (g *generation) checkShown(ctx context.Context, id session.Identity, d *dec
 	}
 	// Whoever can read the id can copy it into another row, and remove that before we could look.
 	private := isPrivate(table, id.Owner()) && id.Owner() == d.User
-	calls, n := g.pendingCalls()
+	calls, n := g.PendingCalls()
 	switch {
 	case n == len(calls):
 		return errRowGone
@@ -96,8 +97,8 @@ func (s *Service) withdrawApproval(ctx context.Context, in ident.ShardID, r *run
 		return err
 	}
 	cells, err := w.readColumns(ctx, g.Parts)
-	if err != nil || !slices.ContainsFunc(parseParts(cells[0].Textual()), func(p part) bool {
-		return p.Approval.ID == r.Approval.ID && p.Approval.undecided()
+	if err != nil || !slices.ContainsFunc(chat.ParseParts(cells[0].Textual()), func(p chat.Part) bool {
+		return p.Approval.ID == r.Approval.ID && p.Approval.Undecided()
 	}) {
 		return err
 	}

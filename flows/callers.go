@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -50,7 +51,7 @@ func (s *Service) GenerateSteps(id session.Identity, model string) (calls []depe
 // callOf returns the statement of a step if it is a valid CALL.
 func (s *Service) callOf(f *Flow, step int) *ast.Call {
 	sql := f.Steps[step].SQL
-	if !beginsWith(sql, "CALL") && !beginsWith(sql, "EXECUTE") {
+	if !literals.BeginsWith(sql, "CALL") && !literals.BeginsWith(sql, "EXECUTE") {
 		return nil
 	}
 	b := flowBinder{service: s, flow: f, tables: s.Catalog.Snapshot()}
@@ -58,7 +59,7 @@ func (s *Service) callOf(f *Flow, step int) *ast.Call {
 	if err != nil {
 		return nil
 	}
-	parsed, _, err := parseWithStandIns(p)
+	parsed, _, err := literals.ParseWithStandIns(p)
 	if err != nil || len(parsed) != 1 {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
@@ -168,7 +169,7 @@ func (s *Service) checkStep(f *Flow, v *Version, t *ddl.Table, n int,
 			"with flows.Register; use a SQL statement instead")
 	}
 	if step.HTTP != nil {
-		return s.checkCall(step.HTTP)
+		return s.httpClient.Check(step.HTTP)
 	}
 	if step.Generate != nil {
 		return checkGenerate(v, step.Generate)
@@ -182,7 +183,7 @@ func (s *Service) checkStatement(names *nameResolver, text string, mustQuery boo
 	if err != nil {
 		return err
 	}
-	all, _, err := parseWithStandIns(p)
+	all, _, err := literals.ParseWithStandIns(p)
 	switch {
 	case err != nil:
 		return err

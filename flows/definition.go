@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -66,7 +67,7 @@ type Version struct {
 	Final            string         `json:"final,omitempty"`             // HTTP statuses, as written
 	Rate             string         `json:"rate,omitempty"`              // of HTTP calls, as written
 	DropTexts        bool           `json:"drop_texts,omitempty"`        // keep_texts = false
-	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means minAppendGap
+	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means the default
 
 	// Role and Account are the role and the value of Reused that By's account had when the
 	// version was created. Release 0.2 did not record them.
@@ -181,9 +182,9 @@ func (v *Version) set(o *ast.FlowOptions) error {
 			*n.to = *n.given
 		}
 	}
-	if d := o.StreamInterval; d != nil && (*d < minAppendGap || *d > rowCheckInterval) {
+	if d := o.StreamInterval; d != nil && (*d < textstream.MinAppendGap || *d > rowCheckInterval) {
 		return fault.New(fault.InvalidParameter, "option stream_interval must be from '%s' to '%s', "+
-			"not '%s'", minAppendGap, rowCheckInterval, *d)
+			"not '%s'", textstream.MinAppendGap, rowCheckInterval, *d)
 	}
 	for _, d := range []struct{ given, to *time.Duration }{
 		{o.Backoff, &v.Backoff}, {o.Timeout, &v.Timeout}, {o.StreamInterval, &v.StreamInterval},

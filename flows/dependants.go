@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -122,8 +123,8 @@ func (b *flowBinder) bindNamedTable(names *nameResolver, text string) dependant.
 	if err != nil {
 		return dependant.Binding{Err: err}
 	}
-	parsed, _, err := parseWithStandIns(p)
-	if err == nil && len(parsed) == 1 && !beginsWith(parsed[0].Text, "CREATE") {
+	parsed, _, err := literals.ParseWithStandIns(p)
+	if err == nil && len(parsed) == 1 && !literals.BeginsWith(parsed[0].Text, "CREATE") {
 		if n, ok := parsed[0].Node.(ast.AboutTable); ok {
 			ns, name := n.Target()
 			return b.bindSelect("1", ns, name)

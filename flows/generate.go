@@ -10,6 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
@@ -54,7 +57,7 @@ func resultColumns(step *ast.FlowGenerate) []string {
 // generation is one attempt of a GENERATE step.
 type generation struct {
 	*ast.FlowGenerate
-	conversation
+	chat.Conversation
 	stream *stream
 	run    *run
 	row    *textWriter
@@ -79,7 +82,7 @@ func (t *stream) generate(ctx context.Context, r *run, id session.Identity, step
 	finish, err := g.converse(ctx, id)
 	if err == nil && g.Rewrites {
 		err = g.replaceOriginal(ctx, finish)
-	} else if err != nil && ctx.Err() == nil && !errors.Is(err, errRowGone) && len(g.turn()) == 0 {
+	} else if err != nil && ctx.Err() == nil && !errors.Is(err, errRowGone) && len(g.Turn()) == 0 {
 		if err := g.restoreOriginal(ctx); err != nil {
 			return nil, err
 		}
@@ -177,14 +180,14 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 			return "", err
 		}
 		if g.Parts != "" { // as in the row, where the model's secret is masked
-			answer.Text = textAfter(g.turn(), g.Text)
+			answer.Text = chat.TextAfter(g.Turn(), g.Text)
 		}
 		if g.isLast(answer) {
 			answer.ToolCalls = nil
 			return answer.Finish, g.writeParts(ctx, answer.Message)
 		}
 		g.History, g.ToolRounds = append(g.History, answer.Message), g.ToolRounds+1
-		if err := cmp.Or(g.checkAsker(), g.checkSize()); err != nil {
+		if err := cmp.Or(g.checkAsker(), g.CheckSize()); err != nil {
 			return "", err
 		}
 		if err := g.save(); err != nil {
@@ -297,22 +300,22 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
 	generate func(context.Context, modelapi.Prompt, func(string) error) (modelapi.Answer, error),
 ) (answer modelapi.Answer, unanswered bool, err error) {
-	text := newTextBuffer(g.Text)
+	text := textstream.NewBuffer(g.Text)
 	err = g.row.copyWhile(ctx, text, func(ctx context.Context) (err error) {
-		ctx, silence, stop := watchSilence(ctx, g.run.of.Timeout)
+		ctx, silence, stop := textstream.WatchSilence(ctx, g.run.of.Timeout)
 		defer stop()
 		separate := g.Text != ""
 		answer, err = generate(ctx, prompt, func(piece string) error {
-			silence.restart()
+			silence.Restart()
 			if separate && piece != "" {
-				piece, separate = textSeparator+piece, false
+				piece, separate = chat.TextSeparator+piece, false
 			}
-			return text.publish(piece)
+			return text.Append(piece)
 		})
 		unanswered = err != nil && answer.Usage == (modelapi.Usage{}) && ctx.Err() == nil
 		return err
 	})
-	g.Text = text.textSoFar()
+	g.Text = text.Text()
 	g.InputTokens += answer.Usage.InputTokens
 	g.OutputTokens += answer.Usage.OutputTokens
 	return answer, unanswered, err
@@ -323,8 +326,8 @@ func (g *generation) modelFailure(failure *modelapi.Error, err error) error {
 	if !fault.Is(err, fault.ModelUnavailable) {
 		return flowrun.Permanent(err)
 	}
-	return &statusError{error: err, status: failure.Status, retryAfter: failure.RetryAfter,
-		userWaits: g.Parts != ""}
+	return &httpcall.StatusError{Err: err, Status: failure.Status, RetryAfter: failure.RetryAfter,
+		UserWaits: g.Parts != ""}
 }
 
 // modelCaller returns who calls the model: the flow with its rights, at the cost of its payer.

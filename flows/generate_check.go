@@ -8,6 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/answerschema"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -19,7 +21,7 @@ func checkGenerate(v *Version, g *ast.FlowGenerate) error {
 			"a table")
 	}
 	if g.Schema != "" {
-		_, err := compileSchema(g.Schema)
+		_, err := answerschema.Compile(g.Schema)
 		return err
 	}
 	return nil
@@ -37,7 +39,7 @@ func (s *Service) warnOfGenerate(ctx context.Context, f *Flow, step *ast.FlowSte
 		return fmt.Sprintf("step %s would fail now: %s", step.Name, fault.From(err).Message)
 	}
 	if columns != nil && (!slices.Contains(columns, "role") || !slices.Contains(columns, "content")) {
-		return fails(errMessageColumns)
+		return fails(chat.ErrMessageColumns)
 	}
 	if err := checkPartsColumn(s.Catalog.Snapshot(), f.Namespace, g); err != nil {
 		return fails(err)

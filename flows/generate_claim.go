@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -27,16 +28,16 @@ func (g *generation) turnID() string {
 func (g *generation) turnIDSQL() string { return dialect.QuoteIdent(g.Parts) + "->>'$[0].turn'" }
 
 // withTurnID puts the turn's id into the first part, which it adds if there is none yet.
-func (g *generation) withTurnID(parts []part) []part {
+func (g *generation) withTurnID(parts []chat.Part) []chat.Part {
 	if len(parts) == 0 {
-		parts = []part{{Type: "step-start"}}
+		parts = []chat.Part{{Type: "step-start"}}
 	}
 	parts[0].Turn = g.turnID()
 	return parts
 }
 
 // claimRow writes the first parts, or returns errRowGone if the row has the turn of a later event.
-func (g *generation) claimRow(ctx context.Context, parts []part) error {
+func (g *generation) claimRow(ctx context.Context, parts []chat.Part) error {
 	where, params := g.row.where, g.row.params
 	g.row.narrow(fmt.Sprintf("LEFT(COALESCE(%s, ''), %d) <=", g.turnIDSQL(), flowrun.FinalPrefixLen),
 		value.NewText(g.turnID()[:flowrun.FinalPrefixLen]))
@@ -80,7 +81,7 @@ func (v *Version) isAnswered(e *event) bool {
 		if g == nil || g.Parts == "" || g.Into.Table.Name != v.Table.Name {
 			return false
 		}
-		parts := parseParts(e.New[strings.ToLower(g.Parts)].Textual())
+		parts := chat.ParseParts(e.New[strings.ToLower(g.Parts)].Textual())
 		return len(parts) > 0 && parts[0].Turn != ""
 	})
 }

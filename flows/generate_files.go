@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
@@ -38,7 +39,7 @@ func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *m
 	slices.Reverse(newestFirst)
 	g.omittedFiles, g.sentOldFiles = 0, false
 	for n, at := range newestFirst {
-		m, old := &messages[at], at != lastTurn(messages[:g.TurnStart])
+		m, old := &messages[at], at != chat.LastTurn(messages[:g.TurnStart])
 		if !old || !g.NoOldFiles && n < maxFiles {
 			file, err := g.readFile(ctx, api, g.Files[at], account)
 			switch {
@@ -51,7 +52,7 @@ func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *m
 				return nil, flowrun.Permanent(err)
 			}
 		}
-		m.Text = strings.TrimSpace(m.Text + textSeparator + omittedFileNote)
+		m.Text = strings.TrimSpace(m.Text + chat.TextSeparator + omittedFileNote)
 		g.omittedFiles++
 	}
 	return messages, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
@@ -43,7 +44,7 @@ func (g *generation) start(ctx context.Context, id session.Identity) (err error)
 	}
 	if !stored {
 		// Without the messages, so that a retry selects them again.
-		if err := g.store(&conversation{Original: g.Original}, false); err != nil {
+		if err := g.store(&chat.Conversation{Original: g.Original}, false); err != nil {
 			return err
 		}
 	}
@@ -90,7 +91,7 @@ func (g *generation) resetText(ctx context.Context, text string) error {
 // classifyOriginal decides from the selected messages whether the step is a rewrite. If they end
 // with the answer that is being replaced, it removes that.
 func (g *generation) classifyOriginal() {
-	switch last := lastTurn(g.History); {
+	switch last := chat.LastTurn(g.History); {
 	case *g.Original == "" || last < 0:
 	case g.History[last].Role == modelapi.RoleAssistant:
 		g.History = slices.Delete(g.History, last, last+1)
@@ -163,5 +164,5 @@ func (g *generation) restoreOriginal(ctx context.Context) error {
 	case err != nil || g.ToolRounds > 0:
 		return err
 	}
-	return g.store(new(conversation), false) // the text may be edited before the next attempt
+	return g.store(new(chat.Conversation), false) // the text may be edited before the next attempt
 }

@@ -35,7 +35,7 @@ func toolName(ns ident.NamespaceID, tool ast.ProcedureRef) string {
 // callTools makes the calls of the model's last message that have no result yet. If the
 // conversation is resumed, an earlier attempt may have sent the first of them.
 func (g *generation) callTools(ctx context.Context, resumed bool) error {
-	calls, answered := g.pendingCalls()
+	calls, answered := g.PendingCalls()
 	if answered == len(calls) {
 		return nil
 	}

@@ -7,13 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -26,22 +27,6 @@ import (
 
 // failedTurnPrefix begins the name under which a run keeps a turn for a fallback step.
 const failedTurnPrefix = flowrun.ConversationPrefix + "FAILED/"
-
-func (c *conversation) turn() []modelapi.Message {
-	if c.TurnStart == 0 {
-		return nil
-	}
-	return slices.Clip(c.History[c.TurnStart:])
-}
-
-// setApproval notes the approval of call number n of the current round.
-func (c *conversation) setApproval(n int, a approvalPart) {
-	if c.Decisions == nil {
-		c.Decisions = make(map[int]approvalPart)
-	}
-	_, answered := c.pendingCalls()
-	c.Decisions[len(c.turn())-answered+n] = a
-}
 
 // checkPartsColumn fails unless the step has no PARTS, or they can be written.
 func checkPartsColumn(tables *catalog.Snapshot, ns ident.NamespaceID, g *ast.FlowGenerate) error {
@@ -68,11 +53,11 @@ func (g *generation) startTurn(ctx context.Context, id session.Identity) (err er
 	if err != nil {
 		return err
 	}
-	var failed conversation
-	if err := failed.read(g.run.Outputs[g.failedTurnName()]); err != nil {
+	var failed chat.Conversation
+	if err := failed.Read(g.run.Outputs[g.failedTurnName()]); err != nil {
 		return err
 	}
-	if err := g.claimRow(ctx, partsOf(failed.History, failed.Decisions)); err != nil {
+	if err := g.claimRow(ctx, chat.PartsOf(failed.History, failed.Decisions)); err != nil {
 		return err
 	}
 	if failed.Original == nil {
@@ -94,7 +79,8 @@ func (g *generation) startTurn(ctx context.Context, id session.Identity) (err er
 		}
 	}
 	g.TurnStart, g.History = len(g.History), append(g.History, failed.History...)
-	g.Text, g.Decisions, g.Rewrites = textOfTurn(failed.History), failed.Decisions, failed.Rewrites
+	g.Text = chat.TextOfTurn(failed.History)
+	g.Decisions, g.Rewrites = failed.Decisions, failed.Rewrites
 	if g.Rewrites {
 		return nil
 	}
@@ -122,8 +108,9 @@ func (g *generation) handOver(finish modelapi.FinishReason) error {
 		g.stream.dropOutput(g.run, g.failedTurnName())
 		return nil
 	}
-	return g.put(g.failedTurnName(), &conversation{History: g.closedTurn(), Decisions: g.Decisions,
-		ToolLabel: g.ToolLabel, Original: g.Original, Rewrites: g.Rewrites}, false)
+	return g.put(g.failedTurnName(), &chat.Conversation{History: g.ClosedTurn(g.calling),
+		Decisions: g.Decisions, ToolLabel: g.ToolLabel, Original: g.Original,
+		Rewrites: g.Rewrites}, false)
 }
 
 // writeParts shows the turn in the row, followed by the model's last message if there is one. A
@@ -132,34 +119,20 @@ func (g *generation) writeParts(ctx context.Context, last ...modelapi.Message) e
 	if g.Parts == "" {
 		return nil
 	}
-	return g.row.setParts(ctx, g.Parts, g.withTurnID(partsOf(append(g.turn(), last...), g.Decisions)))
+	parts := chat.PartsOf(append(g.Turn(), last...), g.Decisions)
+	return g.row.setParts(ctx, g.Parts, g.withTurnID(parts))
 }
 
 // setParts sets a column, unless it has those parts or the row is gone.
-func (w *textWriter) setParts(ctx context.Context, column string, parts []part) error {
+func (w *textWriter) setParts(ctx context.Context, column string, parts []chat.Part) error {
 	text, err := json.Marshal(parts)
 	if err != nil {
 		return err
 	}
-	table, _ := streamNames(w.target)
+	table, _ := textstream.TargetNames(w.target)
 	column, param := dialect.QuoteIdent(column), fmt.Sprintf("CAST($%d AS JSON)", len(w.params)+1)
 	return ignoreRowGone(w.update(ctx, "UPDATE "+table+" SET "+column+" = "+param+" WHERE "+w.where+
 		" AND NOT ("+column+" <=> "+param+")", string(text)))
-}
-
-// closedTurn returns the turn with a result for each call.
-func (g *generation) closedTurn() []modelapi.Message {
-	turn := g.turn()
-	calls, answered := g.pendingCalls()
-	for i, call := range calls[answered:] {
-		result := modelapi.Message{Role: modelapi.RoleTool, CallID: call.ID, IsError: true,
-			Text: notCalled}
-		if a := g.Decisions[len(turn)]; i == 0 && g.calling && !a.undecided() && !a.denied() {
-			result.Text = outcomeUnknown
-		}
-		turn = append(turn, result)
-	}
-	return turn
 }
 
 // closeParts writes the last parts of a turn that was stopped or has failed. It returns only an
@@ -186,9 +159,9 @@ func (g *generation) writeClosedTurn(ctx context.Context, id session.Identity) e
 	if err != nil {
 		return err
 	}
-	turn := g.closedTurn()
+	turn := g.ClosedTurn(g.calling)
 	if strings.HasPrefix(g.Text, text) {
-		turn = append(turn, modelapi.Message{Text: textAfter(turn, text)})
+		turn = append(turn, modelapi.Message{Text: chat.TextAfter(turn, text)})
 	}
-	return w.setParts(ctx, g.Parts, g.withTurnID(partsOf(turn, g.Decisions)))
+	return w.setParts(ctx, g.Parts, g.withTurnID(chat.PartsOf(turn, g.Decisions)))
 }

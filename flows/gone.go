@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
@@ -24,7 +25,8 @@ var errSkipRound = errStuck("skipped with the rest of its round: the user was dr
 
 // checkNamedUsers fails if a value in a statement names a user who is gone.
 func (s *Service) checkNamedUsers(r *run, text string) error {
-	if !beginsWith(text, "EXECUTE") && !beginsWith(text, "ALTER") && !beginsWith(text, "CREATE") {
+	if !literals.BeginsWith(text, "EXECUTE") && !literals.BeginsWith(text, "ALTER") &&
+		!literals.BeginsWith(text, "CREATE") {
 		return nil
 	}
 	p, params, err := s.bind(r, text)

@@ -5,22 +5,18 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
-	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
 )
 
 // A step with STREAM empties a column, and appends the text of the response as it arrives. One
@@ -33,47 +29,11 @@ import (
 // earlier attempt under the same lease may still have a write on its way, so the step ends by
 // correcting the column if it differs from the text.
 
-const (
-	stoppedColumn = "stopped"
-
-	// A stream writes once in minAppendGap, which gives readers 12.5 updates a second, or once in
-	// its flow's stream_interval. With many streams the gap grows, so that together they make about
-	// 5,000 writes a second.
-	minAppendGap       = 80 * time.Millisecond
-	appendGapPerStream = 200 * time.Microsecond
-	appendGapStep      = 20 * time.Millisecond // keeps the times fixed while streams come and go
-	streamsPerGroup    = 16                    // larger bursts would delay other requests
-
-	rowCheckInterval = time.Second            // for the row and the creator's rights
-	maxStreamTime    = time.Hour              // unless the flow's timeout is longer
-	drainTime        = 100 * time.Millisecond // to wait for the end of a finished response
-)
+// rowCheckInterval is how often a stream checks its row and the creator's rights.
+const rowCheckInterval = time.Second
 
 // errRowGone ends a stream whose row was deleted, or no longer matches the condition.
 var errRowGone = errors.New("the row of the stream is gone")
-
-func streamPath(s *ast.FlowStream) (jsonpath.Path, error) {
-	path, err := jsonpath.Parse(s.Path)
-	if err != nil || path.Wild() {
-		return path, fault.New(fault.InvalidParameter, "STREAM needs a JSON path to one value, such "+
-			"as '$.choices[0].delta.content', not %q", fault.Excerpt(s.Path, 100))
-	}
-	return path, nil
-}
-
-// streamNames returns the quoted names of a stream's table and column.
-func streamNames(s *ast.FlowStream) (table, column string) {
-	if table = dialect.QuoteIdent(string(s.Table.Name)); s.Table.Namespace != "" {
-		table = dialect.QuoteIdent(string(s.Table.Namespace)) + "." + table
-	}
-	return table, dialect.QuoteIdent(s.Column)
-}
-
-// streamQuery returns a query with all names and values of a stream's target.
-func streamQuery(s *ast.FlowStream) string {
-	table, column := streamNames(s)
-	return "SELECT " + column + " FROM " + table + " WHERE " + s.Where
-}
 
 // callStream executes an HTTP step with STREAM.
 func (t *stream) callStream(ctx context.Context, r *run, id session.Identity, step *ast.FlowStep) (
@@ -83,7 +43,8 @@ func (t *stream) callStream(ctx context.Context, r *run, id session.Identity, st
 	defer t.openStreams.Add(-1)
 	out, err := t.streamText(ctx, r, id, step)
 	if errors.Is(err, errRowGone) {
-		return record{"status": {}, "body": {}, stoppedColumn: flowrun.CellOf(value.NewBool(true))}, nil
+		return record{"status": {}, "body": {},
+			httpcall.StoppedColumn: flowrun.CellOf(value.NewBool(true))}, nil
 	}
 	return out, err
 }
@@ -110,80 +71,13 @@ func (t *stream) streamText(ctx context.Context, r *run, id session.Identity, st
 	if err != nil {
 		return nil, err
 	}
-	in := &textReader{call: c, timeout: r.of.Timeout, textBuffer: newTextBuffer("")}
+	text := textstream.NewBuffer("")
 	var out record
-	err = w.copyWhile(ctx, in.textBuffer, func(ctx context.Context) (err error) {
-		out, err = in.read(ctx)
+	err = w.copyWhile(ctx, text, func(ctx context.Context) (err error) {
+		out, err = c.ReadStream(ctx, r.of.Timeout, text)
 		return err
 	})
 	return out, err
-}
-
-// textReader makes a call and collects the text of its response.
-type textReader struct {
-	*textBuffer
-	call    *httpCall
-	timeout time.Duration
-	held    string // the end of the text, while it may be the beginning of a secret
-}
-
-// add appends a piece of the response without the call's secrets.
-func (in *textReader) add(piece string) error {
-	piece, in.held = in.call.secrets.mask(in.held+piece, minRedactedInBody, true)
-	return in.publish(piece)
-}
-
-func (in *textReader) read(ctx context.Context) (record, error) {
-	c := in.call
-	path, err := streamPath(c.Stream)
-	if err != nil {
-		return nil, err
-	}
-	ctx, silence, stop := watchSilence(ctx, in.timeout)
-	defer stop()
-	res, err := c.send(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	if res.StatusCode/100 != 2 || res.StatusCode == http.StatusNoContent {
-		return c.result(res)
-	}
-	silence.restart()
-	if err = modelapi.ReadText(&watchedBody{res.Body, silence}, path, in.add); err == nil {
-		err = in.publish(c.secrets.redact(in.held, minRedactedInBody))
-	}
-	switch {
-	case errors.Is(err, modelapi.ErrNotAStream):
-		err = errStuck(err.Error() + "; ask for one, for example with 'stream', TRUE in the body")
-	case errors.Is(err, modelapi.ErrNoText):
-		err = errStuck(err.Error() + "; correct the path after STREAM")
-	case errors.Is(err, modelapi.ErrNoAnswer):
-		err = errStuck(err.Error())
-	case err != nil && ctx.Err() != nil:
-		err = context.Cause(ctx)
-	}
-	if err != nil {
-		return nil, c.failure("read the stream from", err)
-	}
-	silence.timer.Reset(drainTime)
-	_, _ = io.CopyN(io.Discard, res.Body, 4096) // only so that the connection can be used again
-	return c.output(res.StatusCode, in.textSoFar()), nil
-}
-
-// watchedBody restarts a timer whenever bytes arrive.
-type watchedBody struct {
-	from    io.Reader
-	silence silenceTimer
-}
-
-// Read implements io.Reader.
-func (b *watchedBody) Read(p []byte) (int, error) {
-	n, err := b.from.Read(p)
-	if n > 0 {
-		b.silence.restart()
-	}
-	return n, err
 }
 
 // textWriter writes the text of one attempt to its row.
@@ -209,7 +103,7 @@ type textWriter struct {
 func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
 	*textWriter, error,
 ) {
-	table, _ := streamNames(s)
+	table, _ := textstream.TargetNames(s)
 	head := "SELECT COUNT(*) AS n FROM " + table + " WHERE "
 	p, params, err := t.bind(r, head+"("+s.Where+")")
 	if err != nil {
@@ -326,16 +220,24 @@ func ignoreRowGone(err error) error {
 	return err
 }
 
+// textSource is a buffer that another goroutine fills.
+type textSource struct {
+	*textstream.Buffer
+	ended chan struct{} // is closed when err is set
+	err   error
+}
+
 // copyWhile calls read in another goroutine, and appends the text that it adds to a buffer until it
 // has returned. The column must have the text that the buffer begins with.
-func (w *textWriter) copyWhile(ctx context.Context, in *textBuffer,
+func (w *textWriter) copyWhile(ctx context.Context, text *textstream.Buffer,
 	read func(context.Context) error,
 ) error {
-	written := len(in.textSoFar())
+	written := len(text.Text())
 	reading, stop := context.WithCancel(ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	defer stop()
+	in := &textSource{Buffer: text, ended: make(chan struct{})}
 	reader.Go(func() {
 		defer close(in.ended)
 		in.err = read(reading)
@@ -344,14 +246,14 @@ func (w *textWriter) copyWhile(ctx context.Context, in *textBuffer,
 }
 
 // copyFrom appends a buffer's text after the bytes that are written, until it has ended.
-func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) (err error) {
+func (w *textWriter) copyFrom(ctx context.Context, in *textSource, written int) (err error) {
 	check := time.NewTicker(rowCheckInterval)
 	defer check.Stop()
 	checked := written // at the last check
 	number := w.stream.streamNumbers.Add(1)
 	for ended := false; !ended; {
 		select {
-		case <-in.arrived:
+		case <-in.Arrived:
 		case <-in.ended:
 			ended = true
 		case <-check.C:
@@ -371,7 +273,7 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 		if ended && in.err != nil {
 			return in.err
 		}
-		text, began := in.textSoFar(), time.Now()
+		text, began := in.Text(), time.Now()
 		if len(text) == written || w.holdsBack {
 			continue
 		}
@@ -379,7 +281,8 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 			return err
 		}
 		written = len(text)
-		pause := untilNextAppend(began, w.run.of.StreamInterval, number, w.stream.openStreams.Load())
+		pause := textstream.UntilNextAppend(began, w.run.of.StreamInterval, number,
+			w.stream.openStreams.Load())
 		select {
 		case <-time.After(pause - time.Since(began)):
 		case <-in.ended:
@@ -389,17 +292,5 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 	if w.holdsBack {
 		return nil
 	}
-	return w.correct(ctx, in.textSoFar())
-}
-
-// untilNextAppend returns the time from a moment to a stream's next write. Streams write at fixed
-// times, so that a late write does not lower their rate, and in groups, which share a sync of the
-// log. The stream's number selects its group.
-func untilNextAppend(from time.Time, interval time.Duration, number, openStreams int64,
-) time.Duration {
-	forLoad := (time.Duration(openStreams) * appendGapPerStream).Truncate(appendGapStep)
-	gap := max(minAppendGap, interval, forLoad)
-	groups := 1 + openStreams/streamsPerGroup
-	from = from.Add(gap * time.Duration(number%groups) / time.Duration(groups))
-	return gap - from.Sub(from.Truncate(gap))
+	return w.correct(ctx, in.Text())
 }

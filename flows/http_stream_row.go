@@ -11,6 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -85,7 +87,7 @@ func (w *textWriter) readColumns(ctx context.Context, names ...string) (cells []
 	for i, name := range names {
 		list[i] = fmt.Sprint(dialect.QuoteIdent(name), " AS column_", i)
 	}
-	table, _ := streamNames(w.target)
+	table, _ := textstream.TargetNames(w.target)
 	var row record
 	err = w.execute(ctx, "SELECT "+strings.Join(list, ", ")+" FROM "+table+" WHERE "+w.where,
 		w.params, func(res *exec.Result) (err error) {
@@ -117,7 +119,7 @@ func (w *textWriter) replace(ctx context.Context, from, to string) error {
 	if present, err := w.read(ctx); err != nil || present == to {
 		return err
 	}
-	_, column := streamNames(w.target)
+	_, column := textstream.TargetNames(w.target)
 	return w.update(ctx, fmt.Sprintf("%s AND SHA2(%s, 256) = '%x'", w.setSQL, column,
 		sha256.Sum256([]byte(from))), to)
 }
@@ -125,7 +127,7 @@ func (w *textWriter) replace(ctx context.Context, from, to string) error {
 // setCondition makes the statements for a condition, which must not have an OR outside of
 // parentheses.
 func (w *textWriter) setCondition(condition string, params []value.Value) {
-	table, column := streamNames(w.target)
+	table, column := textstream.TargetNames(w.target)
 	where, text := " WHERE "+condition, fmt.Sprint("$", len(params)+1)
 	update := "UPDATE " + table + " SET " + column + " = "
 	w.where, w.params = condition, slices.Clip(params)
@@ -188,8 +190,9 @@ func warnOfStreamColumn(tables *catalog.Snapshot, ns ident.NamespaceID, step *as
 // readsOwnTarget reports whether a call's request appears to select the text that STREAM replaces:
 // it names the table and the column, and repeats the condition.
 func readsOwnTarget(c *ast.FlowCall) bool {
-	request := plan.Summarize("SELECT " + requestValues(c))
-	condition := strings.TrimPrefix(plan.Summarize(streamQuery(c.Stream)).Uses().Filter, "where")
+	request := plan.Summarize("SELECT " + httpcall.RequestValues(c))
+	query := textstream.TargetQuery(c.Stream)
+	condition := strings.TrimPrefix(plan.Summarize(query).Uses().Filter, "where")
 	return request.Mentions("", string(c.Stream.Table.Name)) &&
 		request.Mentions("", c.Stream.Column) &&
 		strings.Contains(request.Uses().Filter+" ", condition+" ")

@@ -237,7 +237,7 @@ func TestStream_mistakes(t *testing.T) {
 	for want, call := range map[string]string{
 		"ask for one":         "'API/json' STREAM '$.a' INTO orders.state WHERE id = 1",
 		"correct the path":    "'API/' STREAM '$.a' INTO orders.state WHERE id = 1",
-		"reason SAFETY":       "'API/blocked' STREAM '" + geminiText + "' INTO orders.state WHERE id = 1",
+		"reason SAFETY":       "'API/blocked' STREAM '$.candidates[0].content.parts[0].text' INTO orders.state WHERE id = 1",
 		"selects 2 rows":      "'API/' STREAM '$.a' INTO orders.state WHERE id > 0",
 		"is longer than the ": "'API/long' STREAM '$.choices[0].delta.content' INTO shop.orders.state WHERE id = 1",
 	} {

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -209,4 +210,13 @@ func (s *Service) bind(r *run, text string) (prepared, []value.Value, error) {
 		params = append(params, v)
 	}
 	return p, params, nil
+}
+
+// bindStatement is bind for a text that is to be executed.
+func (s *Service) bindStatement(r *run, text string) (prepared, []value.Value, error) {
+	p, params, err := s.bind(r, text)
+	if err != nil {
+		return p, nil, err
+	}
+	return literals.Inline(p, params)
 }

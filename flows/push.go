@@ -205,28 +205,28 @@ func (t *stream) deliver(ctx context.Context, r *run, user ident.UserID, m pushc
 	if err != nil {
 		return 0, 0, err
 	}
-	timeout := min(cmp.Or(r.of.Timeout, pushTimeout), pushTimeout)
-	results := make([]*pushResult, len(devices)) // nil for a settled device
+	timeout := min(cmp.Or(r.of.Timeout, pushclient.Timeout), pushclient.Timeout)
+	results := make([]*pushclient.Result, len(devices)) // nil for a settled device
 	var sending sync.WaitGroup
 	for i, d := range devices {
 		if !slices.Contains(progress.Settled, r.deviceTag(d.ID)) {
-			to := pushTarget{d.Subscription, d.ID, keyFor(keys, d.ServerKey)}
-			sending.Go(func() { results[i] = new(t.pusher.send(ctx, to, m, timeout, t.Now)) })
+			to := pushclient.Target{Subscription: d.Subscription, ID: d.ID, Key: keyFor(keys, d.ServerKey)}
+			sending.Go(func() { results[i] = new(t.pusher.Send(ctx, to, m, timeout, t.Now)) })
 		}
 	}
 	sending.Wait()
 	gone := devices[:0:0]
 	for i, result := range results {
-		if result == nil || result.outcome == pushDeferred && ctx.Err() != nil {
+		if result == nil || result.Outcome == pushclient.Deferred && ctx.Err() != nil {
 			continue
 		}
 		t.noteResult(r, devices[i].Host(), result, progress)
-		switch result.outcome {
-		case pushDeferred:
-			if deferred++; deferred == 1 || result.retryAfter < retryAfter {
-				retryAfter = result.retryAfter
+		switch result.Outcome {
+		case pushclient.Deferred:
+			if deferred++; deferred == 1 || result.RetryAfter < retryAfter {
+				retryAfter = result.RetryAfter
 			}
-		case pushGone:
+		case pushclient.Gone:
 			gone = append(gone, devices[i])
 		default:
 			progress.Settled = append(slices.Clip(progress.Settled), r.deviceTag(devices[i].ID))
@@ -248,21 +248,23 @@ func keyFor(keys []webpush.Key, public string) webpush.Key {
 }
 
 // noteResult counts the result for one device, and logs its problem in the first attempt.
-func (t *stream) noteResult(r *run, host string, result *pushResult, progress *flowrun.PushProgress,
+func (t *stream) noteResult(r *run, host string, result *pushclient.Result,
+	progress *flowrun.PushProgress,
 ) {
-	switch result.outcome {
-	case pushAccepted:
+	switch result.Outcome {
+	case pushclient.Accepted:
 		progress.Sent++
 		t.countersOf(r).pushSent.Add(1)
-	case pushRefused:
+	case pushclient.Refused:
 		progress.Failed++
 		t.countersOf(r).pushFailed.Add(1)
 	}
-	if result.problem == "" {
+	if result.Problem == "" {
 		return
 	}
-	if progress.Problem = result.problem; progress.Attempts == 0 || result.outcome == pushRefused {
+	progress.Problem = result.Problem
+	if progress.Attempts == 0 || result.Outcome == pushclient.Refused {
 		t.Logger.Warn("a push notification was not accepted", "flow", r.Name, "run", r.ID,
-			"host", host, "problem", result.problem, "error", result.cause)
+			"host", host, "problem", result.Problem, "error", result.Cause)
 	}
 }

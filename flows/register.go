@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
@@ -235,9 +236,9 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	if err != nil {
 		return errStuck(fmt.Sprintf("encode result of step %s: %v", name, err))
 	}
-	if len(text) > mostAnswer {
+	if len(text) > httpcall.MaxResponseBytes {
 		return errStuck(fmt.Sprintf("the result of step %s is %d bytes, over the limit of %d; "+
-			"store it in a table and return its key", name, len(text), mostAnswer))
+			"store it in a table and return its key", name, len(text), httpcall.MaxResponseBytes))
 	}
 	var input flowrun.StepInput
 	for _, p := range params {

@@ -13,6 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	statements "github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
@@ -55,10 +57,10 @@ type Service struct {
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
 
-	connections   *outbound.Transport // of HTTP steps
-	pusher        *pushSender
+	httpClient    *httpcall.Client
+	pusher        *pushclient.Sender
 	openStreams   atomic.Int64 // HTTP steps with STREAM that are under way
-	streamNumbers atomic.Int64 // see untilNextAppend
+	streamNumbers atomic.Int64 // see textstream.UntilNextAppend
 
 	// needed is closed by need, at the first flow or topic. Until then nobody reads the journals.
 	needed chan struct{}
@@ -104,10 +106,12 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 			shards: make(map[ident.ShardID]*shard), programs: make(map[string]program),
 			registered: make(chan struct{}), loadCursor: noCursor}
 		s.need = sync.OnceFunc(func() { close(s.needed) })
-		s.connections, s.limiters = outbound.NewTransport(s.opts.Hosts), make(map[int]*rateLimiter)
-		s.pusher = newPushSender(&s.opts)
+		s.httpClient = &httpcall.Client{Hosts: o.Hosts, Transport: outbound.NewTransport(o.Hosts),
+			Now: s.Now}
+		s.limiters = make(map[int]*rateLimiter)
+		s.pusher = pushclient.NewSender(o.Hosts, o.PushHosts, o.PushContact)
 		if h.PushStore != nil {
-			h.PushStore.SetEndpointCheck(s.pusher.checkEndpoint)
+			h.PushStore.SetEndpointCheck(s.pusher.CheckEndpoint)
 		}
 		s.defs.Store(newDefinitions(ctx))
 		var err error
@@ -132,8 +136,8 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 func (s *Service) Close() {
 	s.stop()
 	s.wg.Wait()
-	s.connections.Close()
-	s.pusher.connections.Close()
+	s.httpClient.Transport.Close()
+	s.pusher.Close()
 }
 
 // Follow reloads the definitions of flows and topics, which another node may have

@@ -14,9 +14,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // steps does what is left of a run. It returns an errWait where that takes a while. A panic fails
@@ -154,7 +158,7 @@ func (t *stream) do(r *run, step *ast.FlowStep) error {
 
 // hasEffect reports whether a step may change anything.
 func hasEffect(s *ast.FlowStep) bool {
-	return callsService(s) || s.Run != nil || s.SQL != "" && !beginsWith(s.SQL, "SELECT")
+	return callsService(s) || s.Run != nil || s.SQL != "" && !literals.BeginsWith(s.SQL, "SELECT")
 }
 
 // callsService reports whether a step sends requests to another server.
@@ -168,7 +172,7 @@ func textOf(s *ast.FlowStep) string {
 	list := s.UntilTime
 	switch {
 	case s.HTTP != nil:
-		list = callValues(s.HTTP)
+		list = httpcall.AllValues(s.HTTP)
 	case s.Push != nil:
 		list = pushValues(s.Push)
 	case s.Run != nil:
@@ -190,10 +194,10 @@ func queriesOf(s *ast.FlowStep) (queries []string) {
 		queries = append(queries, conditionQuery(s.When))
 	}
 	if s.Generate != nil {
-		queries = append(queries, streamQuery(&s.Generate.Into))
+		queries = append(queries, textstream.TargetQuery(&s.Generate.Into))
 		if parts := s.Generate.Into; s.Generate.Parts != "" {
 			parts.Column = s.Generate.Parts
-			queries = append(queries, streamQuery(&parts))
+			queries = append(queries, textstream.TargetQuery(&parts))
 		}
 		if s.Generate.Label != "" {
 			queries = append(queries, labelQuery(s.Generate.Label))
@@ -412,4 +416,9 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	}
 	id.Payer, err = s.payer(r, by)
 	return id, err
+}
+
+// altersGroup reports whether a statement is ALTER GROUP.
+func altersGroup(sql string) bool {
+	return literals.BeginsWith(sql, "ALTER") && plan.Summarize(sql).Is("ALTER", "GROUP")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -124,13 +125,13 @@ func (r *run) isToolRefusal(err error) bool {
 // toolFailure returns what the model learns of a run that has not completed. The user can read it,
 // so it has no URL and no response.
 func (r *run) toolFailure() string {
-	status, hasStatus := errors.AsType[*statusError](r.failure)
+	status, hasStatus := errors.AsType[*httpcall.StatusError](r.failure)
 	switch {
 	case r.failure == nil:
 		return "The call was cancelled. " + mayHaveActed
 	case hasStatus:
-		return fmt.Sprintf("The service answered with status %d. %s", status.status, mayHaveActed)
-	case errors.Is(r.failure, errNoSecret) && r.Attempts == 1 && !r.isPastAnEffect():
+		return fmt.Sprintf("The service answered with status %d. %s", status.Status, mayHaveActed)
+	case errors.Is(r.failure, httpcall.ErrNoSecret) && r.Attempts == 1 && !r.isPastAnEffect():
 		return "not called: the tool lacks a secret, which the app's developer has to set"
 	case !r.isToolRefusal(r.failure):
 		return "The call failed. " + mayHaveActed

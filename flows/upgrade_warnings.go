@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -37,7 +38,7 @@ func (s *Service) changesSince02(ctx context.Context, f *Flow) (effects []string
 	texts := []string{f.When}
 	for i := range f.Steps {
 		step := &f.Steps[i]
-		if step.HTTP != nil && hasSecretInURL(step.HTTP) {
+		if step.HTTP != nil && httpcall.HasSecretInURL(step.HTTP) {
 			return []string{"${name} in a URL is a secret; for the text, write %24%7Bname%7D"},
 				len(f.Secrets) == 0
 		}

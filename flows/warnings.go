@@ -10,6 +10,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -72,7 +74,7 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 		if warning := s.warnOfGenerate(ctx, f, step, columns); warning != "" && problem == nil {
 			warnings = append(warnings, warning)
 		}
-		if step.Push != nil && len(s.pusher.allowed) == 0 {
+		if step.Push != nil && !s.pusher.AllowsAnyHost() {
 			warnings = append(warnings, fmt.Sprintf("step %s can't reach any device, because no push "+
 				"service is allowed; set flows.push_hosts in the server's configuration", step.Name))
 		}
@@ -91,7 +93,7 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 func noteReturned(returned map[string][]string, step *ast.FlowStep, columns []string) {
 	switch {
 	case step.HTTP != nil:
-		returned[stepRow+"."+step.Name] = callColumns(step.HTTP)
+		returned[stepRow+"."+step.Name] = httpcall.Columns(step.HTTP)
 	case step.Push != nil:
 		returned[stepRow+"."+step.Name] = pushColumns
 	case step.Generate != nil:
@@ -113,7 +115,7 @@ func (n *nameResolver) checkQuery(ctx context.Context, checker nameChecker, env 
 	var parsed []dialect.Statement
 	var hasLiterals bool
 	if err == nil {
-		parsed, hasLiterals, err = parseWithStandIns(p)
+		parsed, hasLiterals, err = literals.ParseWithStandIns(p)
 	}
 	if err == nil && len(parsed) == 1 {
 		switch parsed[0].Kind {
@@ -136,14 +138,14 @@ func (n *nameResolver) checkQuery(ctx context.Context, checker nameChecker, env 
 // would use the group's in a run for a group. source is the flow's table, if it has one.
 func (n *nameResolver) warnOfGroupRows(tables *catalog.Snapshot, source *ddl.Table) string {
 	step := &n.version.Steps[n.step]
-	if !n.version.runsForGroups(source) || !beginsWith(step.SQL, "EXECUTE") {
+	if !n.version.runsForGroups(source) || !literals.BeginsWith(step.SQL, "EXECUTE") {
 		return ""
 	}
 	p, err := n.prepare(step.SQL)
 	if err != nil {
 		return "" // checkQuery reports it
 	}
-	parsed, _, err := parseWithStandIns(p)
+	parsed, _, err := literals.ParseWithStandIns(p)
 	if err != nil || len(parsed) != 1 || parsed[0].As == "" || parsed[0].Group != "" {
 		return ""
 	}

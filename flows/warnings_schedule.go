@@ -3,6 +3,7 @@ package flows
 import (
 	"fmt"
 
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -20,7 +21,7 @@ func (n *nameResolver) warnOfCreatorRows(tables *catalog.Snapshot) string {
 	if err != nil {
 		return "" // checkQuery reports it
 	}
-	parsed, _, err := parseWithStandIns(p)
+	parsed, _, err := literals.ParseWithStandIns(p)
 	if err != nil || len(parsed) != 1 || parsed[0].As != "" || parsed[0].Group != "" {
 		return ""
 	}

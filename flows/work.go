@@ -3,10 +3,12 @@ package flows
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -242,7 +244,7 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 		r.fail(t.Now(), err)
 		return 0
 	}
-	if status, ok := errors.AsType[*statusError](err); ok {
+	if status, ok := errors.AsType[*httpcall.StatusError](err); ok {
 		return t.judgeStatus(r, status)
 	}
 	if fault.Is(err, fault.RateLimitExceeded) && r.refusals < freeRefusals {
@@ -264,11 +266,11 @@ func (t *stream) refreshOptions(r *run) {
 // isLastAttempt reports whether a step that has just failed with err is not tried again.
 func (r *run) isLastAttempt(err error) bool {
 	busy := fault.Is(err, fault.RateLimitExceeded)
-	if status, ok := errors.AsType[*statusError](err); ok {
-		if status.isFinal(r.of) {
+	if status, ok := errors.AsType[*httpcall.StatusError](err); ok {
+		if status.IsFinal(r.of.Final) {
 			return true
 		}
-		busy = status.isBusy()
+		busy = status.IsBusy()
 	}
 	return fault.Is(err, fault.InvalidSQL) || errors.As(err, new(errStuck)) ||
 		r.wouldBlockOthers(err) ||
@@ -314,3 +316,9 @@ func (t *stream) forget(r *run) {
 	}
 	t.count(r.share, r.used, -1)
 }
+
+const maxJitter = time.Minute
+
+// withJitter lengthens a delay by up to a quarter, so that runs which failed together don't retry
+// together. It never shortens one, which may come from Retry-After.
+func withJitter(d time.Duration) time.Duration { return d + rand.N(min(d/4, maxJitter)+1) }

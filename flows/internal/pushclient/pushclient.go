@@ -1,5 +1,6 @@
 // Package pushclient sends Web Push messages (RFC 8030), encrypted by RFC 8291 and signed by RFC
-// 8292. Which addresses it may connect to is up to its transport. It has no goroutines.
+// 8292. A Client makes the requests. A Sender adds the rules for hosts, classifies the responses,
+// and pauses devices that time out. The caller retries. The package has no goroutines.
 package pushclient
 
 import (

@@ -1,8 +1,9 @@
-package flows
+// Package answerschema checks the SCHEMA of a GENERATE step, and a model's answers
+// against it. It fetches nothing and starts no goroutines.
+package answerschema
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,14 +25,16 @@ const (
 	maxSchemaDepth  = 64
 )
 
+const maxErrorBytes = 4096
+
 var (
 	localReference = regexp.MustCompile(`^#/(\$defs|definitions)/([\w.-]+)$`)
 	codeFence      = regexp.MustCompile("(?s)^\\s*```(?:json)?\\s*(.*?)\\s*```\\s*$")
 	jsonTypeName   = regexp.MustCompile(`^(object|array|string|number|integer|boolean|null)$`)
 )
 
-// compileSchema checks the text after SCHEMA. Without a loader, the validator fetches nothing.
-func compileSchema(text string) (resolved *jsonschema.Resolved, err error) {
+// Compile checks the text after SCHEMA. Without a loader, the validator fetches nothing.
+func Compile(text string) (resolved *jsonschema.Resolved, err error) {
 	defer func() {
 		if err != nil {
 			err = fault.New(fault.InvalidParameter, "SCHEMA is not a usable JSON schema: %s",
@@ -107,36 +110,14 @@ func (w *schemaWalk) checkKeyword(name string, v any, depth int) error {
 	return nil
 }
 
-// askForSchema is askWithinContext. With a SCHEMA, it leaves only JSON that matches in the column.
-// Local servers enforce a schema only while no tool may be called, so they get a second chance.
-func (g *generation) askForSchema(ctx context.Context) (modelapi.Answer, error) {
-	for {
-		answer, err := g.askWithinContext(ctx)
-		if err != nil || g.Schema == "" {
-			return answer, err
-		}
-		if !g.isLast(answer) {
-			return answer, g.resetText(ctx, "")
-		}
-		text := codeFence.ReplaceAllString(g.Text, "$1")
-		if err = g.checkAnswer(text, answer.Finish); err == nil {
-			return answer, g.resetText(ctx, text)
-		}
-		if !g.mayCall() || answer.Finish != modelapi.FinishStop {
-			return answer, err
-		}
-		g.mustAnswer = true
-		if err := g.resetText(ctx, ""); err != nil {
-			return answer, err
-		}
-	}
-}
-
-func (g *generation) checkAnswer(text string, finish modelapi.FinishReason) error {
-	schema, err := compileSchema(g.Schema)
+// Match returns the JSON of an answer without any code fence, or a permanent error
+// if it does not match the schema.
+func Match(schemaText, answer string, finish modelapi.FinishReason) (string, error) {
+	schema, err := Compile(schemaText)
 	if err != nil {
-		return flowrun.Permanent(err)
+		return "", flowrun.Permanent(err)
 	}
+	text := codeFence.ReplaceAllString(answer, "$1")
 	var instance any
 	// Readers disagree on which of two members with one name counts.
 	err = cmp.Or(json.Unmarshal([]byte(text), &instance), wire.DecodeStrict([]byte(text), new(any)))
@@ -144,9 +125,9 @@ func (g *generation) checkAnswer(text string, finish modelapi.FinishReason) erro
 		err = schema.Validate(instance)
 	}
 	if err != nil {
-		return flowrun.Permanent(fault.New(fault.PreconditionFailed, "the answer, which ended with "+
-			"the reason %s, doesn't match SCHEMA (%s); use a model with structured output and enough "+
-			"max_tokens", finish, fault.Excerpt(err.Error(), 300)))
+		return "", flowrun.Permanent(fault.New(fault.PreconditionFailed, "the answer, which ended "+
+			"with the reason %s, doesn't match SCHEMA (%s); use a model with structured output and "+
+			"enough max_tokens", finish, fault.Excerpt(err.Error(), 300)))
 	}
-	return nil
+	return text, nil
 }

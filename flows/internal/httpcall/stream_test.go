@@ -1,4 +1,4 @@
-package flows_test
+package httpcall_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package flows
+package httpcall
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -31,8 +32,8 @@ func splitOrigin(address string) (origin, rest string) {
 	return address, ""
 }
 
-// checkCall refuses a call that can't be made.
-func (s *Service) checkCall(c *ast.FlowCall) error {
+// Check refuses a call that can't be made.
+func (cl *Client) Check(c *ast.FlowCall) error {
 	origin, rest := splitOrigin(c.URL)
 	if secretName.MatchString(origin) || rest == "" && len(c.URLRest) > 0 &&
 		strings.IndexAny(c.URLRest[0].Text, "/?") != 0 {
@@ -58,18 +59,32 @@ func (s *Service) checkCall(c *ast.FlowCall) error {
 			return err
 		}
 	}
-	return s.mayCall(address)
+	return cl.mayCall(address)
 }
 
-// hasSecretInURL reports whether a call's URL begins with text that names a secret.
-func hasSecretInURL(c *ast.FlowCall) bool { return secretName.MatchString(c.URL) }
+// mayCall refuses an address that steps must not call.
+func (cl *Client) mayCall(address string) error {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil {
+		return fault.New(fault.InvalidParameter, "%.200q is not a valid URL for an HTTP step; "+
+			"use 'https://host/path', without a user or password", address)
+	}
+	if ok, _ := cl.Hosts.Allows(u); !ok {
+		return fault.New(fault.PermissionDenied, "flows are not allowed to call %s; add it to "+
+			"flows.hosts in the server's configuration", u.Host)
+	}
+	return nil
+}
+
+// HasSecretInURL reports whether a call's URL begins with text that names a secret.
+func HasSecretInURL(c *ast.FlowCall) bool { return secretName.MatchString(c.URL) }
 
 func urlColumn(part int) string { return fmt.Sprint("url_", part) }
 
-// buildURL returns the URL of a call. valueOf returns the text of a column of requestValues, and
-// secretOf that of a secret. REQUIRES: the constant beginning has the whole host; see checkCall.
+// buildURL returns the URL of a call. valueOf returns the text of a column of RequestValues, and
+// secretOf that of a secret. REQUIRES: the constant beginning has the whole host; see Check.
 func buildURL(c *ast.FlowCall, valueOf, secretOf func(string) (string, error)) (string, error) {
-	if len(c.URLRest) == 0 && !hasSecretInURL(c) {
+	if len(c.URLRest) == 0 && !HasSecretInURL(c) {
 		return c.URL, nil
 	}
 	origin, rest := splitOrigin(c.URL)
@@ -90,8 +105,9 @@ func buildURL(c *ast.FlowCall, valueOf, secretOf func(string) (string, error)) (
 		}
 	}
 	if !b.keepsPath() {
-		return "", errStuck("a value in the path of " + shownURL(c) + " is empty, '.' or '..', " +
-			"which would name another resource; skip the step with WHEN, or send the value in the query")
+		return "", flowrun.StuckError("a value in the path of " + shownURL(c) + " is empty, '.' " +
+			"or '..', which would name another resource; skip the step with WHEN, or send the value in " +
+			"the query")
 	}
 	return origin + string(b.text), nil
 }

@@ -1,4 +1,4 @@
-package flows
+package pushclient
 
 import (
 	"cmp"
@@ -15,18 +15,18 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
+// Settings of a Sender.
 const (
-	// defaultPushContact is the VAPID subject if Options.PushContact is empty.
-	defaultPushContact = "https://github.com/kalamdb/kalamdb-go"
-	// pushTimeout limits one request, unless the flow's timeout is shorter.
-	pushTimeout = 10 * time.Second
+	// defaultContact is the VAPID subject if Options.PushContact is empty.
+	defaultContact = "https://github.com/kalamdb/kalamdb-go"
+	// Timeout limits one request, unless the flow's timeout is shorter.
+	Timeout = 10 * time.Second
 	// silentHold is how many times the timeout a device is not tried after it has timed out, so that
 	// it does not hold up each of its user's runs.
 	silentHold = 6
@@ -38,31 +38,38 @@ const (
 var errPrivateEndpoint = fault.New(fault.PermissionDenied, "the endpoint's host has no public "+
 	"address; for a private or loopback address, list the host in flows.push_hosts without a wildcard")
 
-// pushSender sends messages to single devices. It is safe for concurrent use.
-type pushSender struct {
+// Sender sends messages to single devices. It is safe for concurrent use.
+type Sender struct {
 	allowed outbound.Hosts // Options.PushHosts, or else Options.Hosts
 	// pushHosts alone can allow a private address or plain HTTP. Users choose their endpoints, and
 	// Options.Hosts may list internal services that are meant only for HTTP steps and models.
 	pushHosts   outbound.Hosts
 	connections *outbound.Transport
-	client      *pushclient.Client
+	client      *Client
 
 	mu    sync.Mutex
 	holds map[string]time.Time // by subscription id: no request is made before that time
 }
 
-func newPushSender(o *Options) *pushSender {
-	p := &pushSender{allowed: o.PushHosts, pushHosts: o.PushHosts, holds: make(map[string]time.Time)}
-	if len(o.PushHosts) == 0 {
-		p.allowed = o.Hosts
+// NewSender takes the Hosts, PushHosts and PushContact of flows.Options.
+func NewSender(hosts, pushHosts outbound.Hosts, contact string) *Sender {
+	p := &Sender{allowed: pushHosts, pushHosts: pushHosts, holds: make(map[string]time.Time)}
+	if len(pushHosts) == 0 {
+		p.allowed = hosts
 	}
 	p.connections = outbound.NewTransport(p.pushHosts)
-	p.client = pushclient.New(p.connections, cmp.Or(o.PushContact, defaultPushContact))
+	p.client = New(p.connections, cmp.Or(contact, defaultContact))
 	return p
 }
 
+// Close closes the connections.
+func (p *Sender) Close() { p.connections.Close() }
+
+// AllowsAnyHost reports whether the settings allow any endpoint at all.
+func (p *Sender) AllowsAnyHost() bool { return len(p.allowed) > 0 }
+
 // checkHost refuses an endpoint whose host is not allowed. named is as for Hosts.Allows.
-func (p *pushSender) checkHost(endpoint string) (u *url.URL, named bool, err error) {
+func (p *Sender) checkHost(endpoint string) (u *url.URL, named bool, err error) {
 	if u, err = url.Parse(endpoint); err != nil {
 		return nil, false, fault.New(fault.InvalidParameter, "the endpoint is not a valid URL")
 	}
@@ -79,9 +86,9 @@ func (p *pushSender) checkHost(endpoint string) (u *url.URL, named bool, err err
 	return u, named, err
 }
 
-// checkEndpoint refuses a new endpoint that a send would refuse now. It accepts a name that can't
+// CheckEndpoint refuses a new endpoint that a send would refuse now. It accepts a name that can't
 // be resolved at the moment, since each connection is checked again.
-func (p *pushSender) checkEndpoint(ctx context.Context, endpoint string) error {
+func (p *Sender) CheckEndpoint(ctx context.Context, endpoint string) error {
 	u, named, err := p.checkHost(endpoint)
 	if err != nil {
 		return err
@@ -101,80 +108,82 @@ func (p *pushSender) checkEndpoint(ctx context.Context, endpoint string) error {
 	return nil
 }
 
-type pushOutcome int
+// Outcome classifies a Result.
+type Outcome int
 
+// The outcomes.
 const (
-	pushAccepted pushOutcome = iota
-	pushGone
-	pushRefused // another attempt would not help
-	pushDeferred
+	Accepted Outcome = iota
+	Gone
+	Refused // another attempt would not help
+	Deferred
 )
 
-// pushResult is the result of one attempt for one device.
-type pushResult struct {
-	outcome    pushOutcome
-	retryAfter time.Duration
-	problem    string // has nothing of the endpoint or its response, except for the status
-	cause      error  // for the log only; may be nil
+// Result is the result of one attempt for one device.
+type Result struct {
+	Outcome    Outcome
+	RetryAfter time.Duration
+	Problem    string // has nothing of the endpoint or its response, except for the status
+	Cause      error  // for the log only; may be nil
 }
 
-// pushTarget is a device to send to.
-type pushTarget struct {
+// Target is a device to send to.
+type Target struct {
 	webpush.Subscription
-	id  string
-	key webpush.Key // zero if it can't be decrypted
+	ID  string
+	Key webpush.Key // zero if it can't be decrypted
 }
 
-// send makes one attempt, unless the device is on hold.
-func (p *pushSender) send(ctx context.Context, to pushTarget, m pushclient.Message,
+// Send makes one attempt, unless the device is on hold.
+func (p *Sender) Send(ctx context.Context, to Target, m Message,
 	timeout time.Duration, now func() time.Time,
-) pushResult {
+) Result {
 	if _, _, err := p.checkHost(to.Endpoint); err != nil {
-		return pushResult{outcome: pushRefused, cause: err,
-			problem: "the endpoint is no longer allowed by flows.push_hosts"}
+		return Result{Outcome: Refused, Cause: err,
+			Problem: "the endpoint is no longer allowed by flows.push_hosts"}
 	}
-	if to.key.Private == "" {
-		return pushResult{outcome: pushRefused, problem: "the subscription's VAPID key was encrypted " +
+	if to.Key.Private == "" {
+		return Result{Outcome: Refused, Problem: "the subscription's VAPID key was encrypted " +
 			"with a different storage.credentials_key"}
 	}
-	if left := p.holdOf(to.id).Sub(now()); left > 0 {
-		return pushResult{outcome: pushDeferred, retryAfter: left,
-			problem: "the push service has recently timed out or asked for a pause"}
+	if left := p.holdOf(to.ID).Sub(now()); left > 0 {
+		return Result{Outcome: Deferred, RetryAfter: left,
+			Problem: "the push service has recently timed out or asked for a pause"}
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	status, header, err := p.client.Send(limited, to.key, to.Subscription, m)
+	status, header, err := p.client.Send(limited, to.Key, to.Subscription, m)
 	switch {
 	case err == nil:
 		result := resultOfStatus(status, retry.After(header, now()))
-		p.hold(to.id, now(), result.retryAfter)
+		p.hold(to.ID, now(), result.RetryAfter)
 		return result
 	case fault.Is(err, fault.PermissionDenied):
-		return pushResult{outcome: pushRefused, problem: errPrivateEndpoint.Message}
+		return Result{Outcome: Refused, Problem: errPrivateEndpoint.Message}
 	case ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded):
 		pause := silentHold * timeout
-		p.hold(to.id, now(), pause)
-		return pushResult{outcome: pushDeferred, retryAfter: pause,
-			problem: fmt.Sprintf("the push service did not respond within %s", timeout)}
+		p.hold(to.ID, now(), pause)
+		return Result{Outcome: Deferred, RetryAfter: pause,
+			Problem: fmt.Sprintf("the push service did not respond within %s", timeout)}
 	}
-	return pushResult{outcome: pushDeferred, cause: err, problem: "the push service is unreachable"}
+	return Result{Outcome: Deferred, Cause: err, Problem: "the push service is unreachable"}
 }
 
-func resultOfStatus(status int, retryAfter time.Duration) pushResult {
+func resultOfStatus(status int, retryAfter time.Duration) Result {
 	problem := fmt.Sprintf("the push service returned status %d", status)
 	switch {
 	case status/100 == 2:
-		return pushResult{outcome: pushAccepted}
+		return Result{Outcome: Accepted}
 	case status == http.StatusNotFound, status == http.StatusGone:
-		return pushResult{outcome: pushGone}
+		return Result{Outcome: Gone}
 	case status >= 500, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
 		status == http.StatusNotAcceptable: // which is how WNS throttles
-		return pushResult{outcome: pushDeferred, retryAfter: retryAfter, problem: problem}
+		return Result{Outcome: Deferred, RetryAfter: retryAfter, Problem: problem}
 	}
-	return pushResult{outcome: pushRefused, problem: problem}
+	return Result{Outcome: Refused, Problem: problem}
 }
 
-func (p *pushSender) holdOf(id string) time.Time {
+func (p *Sender) holdOf(id string) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.holds[id]
@@ -182,7 +191,7 @@ func (p *pushSender) holdOf(id string) time.Time {
 
 // hold keeps all runs on this node from sending to a device for a while. If too many devices are on
 // hold, it does nothing.
-func (p *pushSender) hold(id string, now time.Time, d time.Duration) {
+func (p *Sender) hold(id string, now time.Time, d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if delete(p.holds, id); d <= 0 {

@@ -1,4 +1,4 @@
-package flows
+package chat
 
 import (
 	"bytes"
@@ -11,10 +11,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
-// part is a part of the AI SDK's UIMessage; see docs/format/message-parts.md.
-type part struct {
+// Part is a part of the AI SDK's UIMessage; see docs/format/message-parts.md.
+type Part struct {
 	Type     string          `json:"type"`
-	Turn     string          `json:"turn,omitempty"` // see generate_claim.go
+	Turn     string          `json:"turn,omitempty"` // see flows/generate_claim.go
 	State    string          `json:"state,omitempty"`
 	Text     *string         `json:"text,omitempty"`
 	Metadata json.RawMessage `json:"providerMetadata,omitempty"`
@@ -24,22 +24,24 @@ type part struct {
 	Input        json.RawMessage `json:"input,omitempty"`
 	Output       json.RawMessage `json:"output,omitempty"`
 	ErrorText    string          `json:"errorText,omitempty"`
-	Approval     approvalPart    `json:"approval,omitzero"`
+	Approval     Approval        `json:"approval,omitzero"`
 	CallMetadata json.RawMessage `json:"callProviderMetadata,omitempty"`
 }
 
-// approvalPart is the member approval of a tool's part.
-type approvalPart struct {
+// Approval is the member approval of a tool's part.
+type Approval struct {
 	ID       string `json:"id"`
 	Approved *bool  `json:"approved,omitempty"` // nil until the user has decided
 	Reason   string `json:"reason,omitempty"`
 }
 
-func (a approvalPart) undecided() bool { return a.ID != "" && a.Approved == nil }
-func (a approvalPart) denied() bool    { return a.Approved != nil && !*a.Approved }
+// Undecided reports whether the user has been asked, and has not answered.
+func (a Approval) Undecided() bool { return a.ID != "" && a.Approved == nil }
 
-// textSeparator is between the texts of a turn in its text column.
-const textSeparator = "\n\n"
+func (a Approval) denied() bool { return a.Approved != nil && !*a.Approved }
+
+// TextSeparator is between the texts of a turn in its text column.
+const TextSeparator = "\n\n"
 
 // The results of calls that have none of their own.
 const (
@@ -49,24 +51,24 @@ const (
 		"don't repeat it without checking"
 )
 
-// partsOf converts the messages of a turn. The key of an approval is the index of its result.
-func partsOf(turn []modelapi.Message, approvals map[int]approvalPart) []part {
-	parts, usedIDs := []part{}, make(map[string]bool)
+// PartsOf converts the messages of a turn. The key of an approval is the index of its result.
+func PartsOf(turn []modelapi.Message, approvals map[int]Approval) []Part {
+	parts, usedIDs := []Part{}, make(map[string]bool)
 	for i, m := range turn {
 		if m.Role == modelapi.RoleTool || len(m.Text)+len(m.Thoughts)+len(m.ToolCalls) == 0 {
 			continue
 		}
-		parts = append(parts, part{Type: "step-start"})
+		parts = append(parts, Part{Type: "step-start"})
 		for _, t := range m.Thoughts {
 			parts = append(parts,
-				part{Type: "reasoning", State: "done", Text: &t.Text, Metadata: t.Metadata})
+				Part{Type: "reasoning", State: "done", Text: &t.Text, Metadata: t.Metadata})
 		}
 		if m.Text != "" {
-			parts = append(parts, part{Type: "text", State: "done", Text: &m.Text})
+			parts = append(parts, Part{Type: "text", State: "done", Text: &m.Text})
 		}
 		for n, call := range m.ToolCalls {
-			p := part{Type: "tool-" + call.Name, CallID: uniqueID(usedIDs, call.ID),
-				Input: jsonOrString(call.Arguments), CallMetadata: call.Metadata, Approval: approvals[i+1+n]}
+			p := Part{Type: "tool-" + call.Name, CallID: uniqueID(usedIDs, call.ID),
+				Input: JSONOrString(call.Arguments), CallMetadata: call.Metadata, Approval: approvals[i+1+n]}
 			var result *modelapi.Message
 			if i+1+n < len(turn) {
 				result = &turn[i+1+n]
@@ -79,9 +81,9 @@ func partsOf(turn []modelapi.Message, approvals map[int]approvalPart) []part {
 }
 
 // setState completes the part of a call. result is nil if it has none yet.
-func (p *part) setState(result *modelapi.Message) {
-	if result != nil && p.Approval.undecided() { // the SDK has no such state
-		p.Approval = approvalPart{}
+func (p *Part) setState(result *modelapi.Message) {
+	if result != nil && p.Approval.Undecided() { // the SDK has no such state
+		p.Approval = Approval{}
 	}
 	switch {
 	case p.Approval.denied():
@@ -89,8 +91,8 @@ func (p *part) setState(result *modelapi.Message) {
 	case result != nil && result.IsError:
 		p.State, p.ErrorText = "output-error", result.Text
 	case result != nil:
-		p.State, p.Output = "output-available", jsonOrString(result.Text)
-	case p.Approval.undecided():
+		p.State, p.Output = "output-available", JSONOrString(result.Text)
+	case p.Approval.Undecided():
 		p.State = "approval-requested"
 	case p.Approval.ID != "":
 		p.State = "approval-responded"
@@ -108,8 +110,8 @@ func uniqueID(used map[string]bool, id string) string {
 	return id
 }
 
-// jsonOrString returns text as it is if a JSON column accepts it at the depth of a part's member.
-func jsonOrString(text string) json.RawMessage {
+// JSONOrString returns text as it is if a JSON column accepts it at the depth of a part's member.
+func JSONOrString(text string) json.RawMessage {
 	_, err := value.Parse(value.JSON, "[["+text+"]]")
 	if err == nil && json.Unmarshal([]byte(text), new(any)) == nil { // SQL refuses 1e999 too
 		return json.RawMessage(text)
@@ -117,38 +119,38 @@ func jsonOrString(text string) json.RawMessage {
 	return value.AppendJSONString(nil, strings.ToValidUTF8(text, "\uFFFD"))
 }
 
-// textOfTurn returns what the text column has for some messages.
-func textOfTurn(turn []modelapi.Message) string {
+// TextOfTurn returns what the text column has for some messages.
+func TextOfTurn(turn []modelapi.Message) string {
 	var texts []string
 	for _, m := range turn {
 		if m.Role != modelapi.RoleTool && m.Text != "" {
 			texts = append(texts, m.Text)
 		}
 	}
-	return strings.Join(texts, textSeparator)
+	return strings.Join(texts, TextSeparator)
 }
 
-// textAfter returns what a text column has in addition to the texts of a turn.
-func textAfter(turn []modelapi.Message, column string) string {
-	known := textOfTurn(turn)
+// TextAfter returns what a text column has in addition to the texts of a turn.
+func TextAfter(turn []modelapi.Message, column string) string {
+	known := TextOfTurn(turn)
 	if known == "" {
 		return column
 	}
 	if rest, ok := strings.CutPrefix(column, known); ok {
-		return strings.TrimPrefix(rest, textSeparator)
+		return strings.TrimPrefix(rest, TextSeparator)
 	}
 	return ""
 }
 
-// parseParts returns the parts that can be read. A user may have written anything.
-func parseParts(text string) (parts []part) {
+// ParseParts returns the parts that can be read. A user may have written anything.
+func ParseParts(text string) (parts []Part) {
 	const maxParts = 10_000
 	d := json.NewDecoder(strings.NewReader(text))
 	if first, err := d.Token(); err != nil || first != json.Delim('[') {
 		return nil
 	}
 	for n := 0; n < maxParts && d.More(); n++ {
-		var p part
+		var p Part
 		if d.Decode(&p) == nil {
 			parts = append(parts, p)
 		}
@@ -158,12 +160,12 @@ func parseParts(text string) (parts []part) {
 
 // messagesOfParts converts a row of MESSAGES, given its role and content. Only the assistant's has
 // reasoning and calls, and each of those gets a result.
-func messagesOfParts(row modelapi.Message, parts []part) (messages []modelapi.Message) {
+func messagesOfParts(row modelapi.Message, parts []Part) (messages []modelapi.Message) {
 	m, usedIDs := modelapi.Message{Role: row.Role}, make(map[string]bool)
 	var texts []string
 	var results []modelapi.Message
 	endMessage := func() {
-		if m.Text = strings.Join(texts, textSeparator); m.Text != "" || results != nil {
+		if m.Text = strings.Join(texts, TextSeparator); m.Text != "" || results != nil {
 			messages = append(append(messages, m), results...)
 		}
 		m, texts, results = modelapi.Message{Role: row.Role}, nil, nil
@@ -189,15 +191,15 @@ func messagesOfParts(row modelapi.Message, parts []part) (messages []modelapi.Me
 	}
 	endMessage()
 	if row.Role != modelapi.RoleAssistant {
-		row.Text, messages = cmp.Or(row.Text, textOfTurn(messages)), nil
+		row.Text, messages = cmp.Or(row.Text, TextOfTurn(messages)), nil
 	}
-	if row.Text = textAfter(messages, row.Text); strings.TrimSpace(row.Text) != "" {
+	if row.Text = TextAfter(messages, row.Text); strings.TrimSpace(row.Text) != "" {
 		messages = append(messages, row)
 	}
 	return messages
 }
 
-func (p *part) call(name string) modelapi.ToolCall {
+func (p *Part) call(name string) modelapi.ToolCall {
 	call := modelapi.ToolCall{ID: p.CallID, Name: name, Arguments: "{}", Metadata: p.CallMetadata}
 	if bytes.HasPrefix(p.Input, []byte("{")) {
 		call.Arguments = textOfJSON(p.Input)
@@ -205,7 +207,7 @@ func (p *part) call(name string) modelapi.ToolCall {
 	return call
 }
 
-func (p *part) result() modelapi.Message {
+func (p *Part) result() modelapi.Message {
 	m := modelapi.Message{Role: modelapi.RoleTool, CallID: p.CallID, IsError: true}
 	switch {
 	case p.State == "output-available":
@@ -222,7 +224,7 @@ func (p *part) result() modelapi.Message {
 	return m
 }
 
-// textOfJSON reverses jsonOrString. Its result is never empty.
+// textOfJSON reverses JSONOrString. Its result is never empty.
 func textOfJSON(raw json.RawMessage) (text string) {
 	if json.Unmarshal(raw, &text) == nil && text != "" {
 		return text

@@ -1,4 +1,9 @@
-package flows
+// Package literals writes a run's values into a step's SQL where the parser accepts
+// no parameter, as in EXECUTE AS USER NEW.peer. This can't be left to the executor,
+// because the names of a result's columns depend on the parameters that remain.
+//
+// It has no state and starts no goroutines.
+package literals
 
 import (
 	"slices"
@@ -6,26 +11,20 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
-// The values of a run are the parameters of its steps. Those that the parser needs become literals
-// here, and not in the executor, because the names of a result's columns depend on the others.
-
-// beginsWith reports whether a statement begins with a word, ignoring case.
-func beginsWith(sql, word string) bool {
-	return len(sql) > len(word) && strings.EqualFold(sql[:len(word)], word)
-}
-
-// withLiterals returns a statement whose values are literals where they have to be, and the
+// Inline returns a statement whose values are literals where they have to be, and the
 // parameters that remain.
-func withLiterals(p prepared, params []value.Value) (prepared, []value.Value, error) {
+func Inline(p steps.Prepared, params []value.Value) (steps.Prepared, []value.Value, error) {
 	if len(params) == 0 {
 		return p, params, nil
 	}
-	if beginsWith(p.SQL, "EXECUTE") {
+	if BeginsWith(p.SQL, "EXECUTE") {
 		if err := checkExecuteHead(p, params); err != nil {
 			return p, nil, err
 		}
@@ -34,7 +33,7 @@ func withLiterals(p prepared, params []value.Value) (prepared, []value.Value, er
 	if err != nil || !in.Changed {
 		return p, params, err
 	}
-	with := prepared{SQL: in.Text}
+	with := steps.Prepared{SQL: in.Text}
 	for _, source := range in.Sources {
 		with.References = append(with.References, p.References[source])
 	}
@@ -42,7 +41,7 @@ func withLiterals(p prepared, params []value.Value) (prepared, []value.Value, er
 }
 
 // checkExecuteHead refuses an EXECUTE whose user or group is an expression, or NULL.
-func checkExecuteHead(p prepared, params []value.Value) error {
+func checkExecuteHead(p steps.Prepared, params []value.Value) error {
 	text := plan.Summarize(p.SQL)
 	if text.ExecutesAsExpression() {
 		return fault.New(fault.InvalidSQL, "EXECUTE needs a string or a value such as NEW.peer as "+
@@ -52,7 +51,7 @@ func checkExecuteHead(p prepared, params []value.Value) error {
 	for param := range text.Params() {
 		if n := param.Number - 1; param.InExecute && n >= 0 && n < len(params) && params[n].IsNull() {
 			ref := p.References[n]
-			return errStuck(strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
+			return flowrun.StuckError(strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
 				" is NULL, so it names no user or group; skip the step with WHEN ... IS NOT NULL")
 		}
 	}
@@ -63,13 +62,13 @@ func checkExecuteHead(p prepared, params []value.Value) error {
 // group and a role; the second as an offset.
 var standIns = []string{"reader", "1"}
 
-// parseWithStandIns parses a step's statement with a stand-in for each value. hasLiterals reports
+// ParseWithStandIns parses a step's statement with a stand-in for each value. hasLiterals reports
 // whether any of them became a literal. It returns neither a statement nor an error if the parser
 // accepts a string but not the stand-in, as for an email address; only a run can check such a step.
-func parseWithStandIns(p prepared) (all []dialect.Statement, hasLiterals bool, err error) {
+func ParseWithStandIns(p steps.Prepared) (all []dialect.Statement, hasLiterals bool, err error) {
 	needsValues := false
 	for _, standIn := range standIns {
-		with, params, failed := withLiterals(p,
+		with, params, failed := Inline(p,
 			slices.Repeat([]value.Value{value.NewText(standIn)}, len(p.References)))
 		if failed != nil {
 			return nil, false, failed
@@ -106,16 +105,7 @@ func failsAt(sql string, err error, literal string) bool {
 	})
 }
 
-// bindStatement is bind for a text that is to be executed.
-func (s *Service) bindStatement(r *run, text string) (prepared, []value.Value, error) {
-	p, params, err := s.bind(r, text)
-	if err != nil {
-		return p, nil, err
-	}
-	return withLiterals(p, params)
-}
-
-// altersGroup reports whether a statement is ALTER GROUP.
-func altersGroup(sql string) bool {
-	return beginsWith(sql, "ALTER") && plan.Summarize(sql).Is("ALTER", "GROUP")
+// BeginsWith reports whether a statement begins with a word, ignoring case.
+func BeginsWith(sql, word string) bool {
+	return len(sql) > len(word) && strings.EqualFold(sql[:len(word)], word)
 }

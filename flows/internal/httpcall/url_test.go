@@ -1,12 +1,11 @@
-package flows
+package httpcall
 
-// These tests are in the package so that they can check URLs and headers without connecting.
+// This test is in the package so that it can check URLs without connecting.
 
 import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -31,17 +30,4 @@ func FuzzBuildURL(f *testing.F) {
 			t.Errorf("%q gives %s", v, u)
 		}
 	})
-}
-
-func TestWithJitter(t *testing.T) {
-	seen := make(map[time.Duration]bool)
-	for range 100 {
-		d := withJitter(time.Second)
-		if seen[d] = true; d < time.Second || d > 1250*time.Millisecond {
-			t.Fatalf("a second became %s", d)
-		}
-	}
-	if len(seen) < 50 {
-		t.Errorf("only %d different delays", len(seen))
-	}
 }

@@ -1,4 +1,4 @@
-package flows
+package textstream
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestUntilNextAppend(t *testing.T) {
 		for number := range open {
 			now, writes := start.Add(time.Duration(number)*time.Millisecond), 0
 			for end := now.Add(10 * time.Second); now.Before(end); writes++ {
-				now = now.Add(untilNextAppend(now, 0, number, open) + 9*time.Millisecond) // each write is late
+				now = now.Add(UntilNextAppend(now, 0, number, open) + 9*time.Millisecond) // each write is late
 				together[now]++
 			}
 			if writes < 120 || writes > 127 {
