@@ -18,17 +18,10 @@
 //
 // # Implementation
 //
-// The leader of a shard takes its lease (lead.go) and follows its changes (shard.go),
-// ruling out in memory those that start no run (shard_recent.go).
-// Each flow with work in that shard has a stream (stream.go), which turns changes into
-// runs (event.go), hands them to workers (work.go, step.go) and stores the outcomes
-// (keep.go). A stream divides its memory among the owners of the rows (share.go,
-// backlog.go), and the flows of one ordinary user share a budget (budget.go).
-// Steps may loop (loop.go), wait (wait.go), call services (http.go), notify devices (push.go) and
-// ask models (generate.go).
-// A schedule for each owner starts their runs in batches (round.go). Operators repair runs by
-// retrying them (retry.go, move.go) or cancelling them (cancel.go). Runs go with their owners
-// when a shard is split (split.go).
+// The leader of a shard takes its lease and reads its changes (shard*.go). Each
+// flow with work in that shard has a stream (stream*.go), which turns changes into
+// runs (trigger*.go), hands them to workers and stores the outcomes. A worker
+// executes the steps of one run (step*.go, generate*.go). README.md lists all files.
 //
 // See docs/background/flows.md, docs/format/flows.md and docs/adr/0030-flows.md.
 package flows

@@ -23,7 +23,7 @@ import (
 )
 
 // A GENERATE step alternates between asking the model and calling the tools that it names. The
-// model's text goes to the row as for STREAM; see http_stream.go.
+// model's text goes to the row as for STREAM; see step_http_stream.go.
 //
 // A model answers differently each time, so a request id alone can't make a tool's call happen
 // exactly once. The model's message is therefore stored in the run before any of its calls is made,

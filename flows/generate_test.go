@@ -314,3 +314,80 @@ func TestDropModel_warnsOfItsUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestGenerate_tokens(t *testing.T) {
+	t.Parallel()
+	const usage = "SELECT SUM(calls), SUM(input_tokens), SUM(output_tokens) FROM system.model_usage"
+	a, alice, bob := openAssistant(t, 0, nil), user("alice"), user("bob")
+	a.run(root, answerFlow(withNote))
+	a.provider.Script(modeltest.Reply{ToolCalls: notes("x")}, says("done"))
+	a.run(alice, askSQL(1))
+	a.answers(alice, 1, "done|stop 20 10 1")
+	a.eventually(alice, usage, "2|20|10")
+
+	// A broken answer and its stopped retry are estimated.
+	a.run(root, answerFlow(theQuestion+intoAnswer+" ON ERROR CONTINUE"))
+	reply, _ := stalled(t, says(strings.Repeat("word", 100), "more"))
+	a.provider.Script(modeltest.Reply{Text: []string{"half", ""}, Cut: true}, reply)
+	a.run(bob, askSQL(1))
+	a.eventually(bob, "SELECT LENGTH(answer) FROM shop.asks", "400")
+	a.run(bob, "DELETE FROM shop.asks")
+	a.eventually(bob, usage, "2|10|101")
+
+	a.run(root, "ALTER MODEL chat SET (daily_tokens = 100)")
+	a.run(alice, askSQL(2))
+	a.answers(alice, 2, "|error 0 0 0 RATE_LIMIT_EXCEEDED")
+}
+
+func TestGenerate_inputOverTheWholeCap(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, "ALTER MODEL chat SET (daily_tokens = 1000)")
+	a.run(root, answerFlow("MESSAGES (SELECT 'user' AS role, REPEAT('word', IF(NEW.id = 1, 1000, 900)) AS content)"+
+		intoAnswer+" ON ERROR CONTINUE"))
+	a.provider.Script(says("fits"))
+	a.run(alice, askSQL(1))
+	a.answers(alice, 1, "|error 0 0 0 INVALID_PARAMETER")
+	a.run(alice, askSQL(2))
+	a.answers(alice, 2, "fits|stop 10 5 0")
+	if n := len(a.provider.Requests()); n != 1 {
+		t.Errorf("the provider got %d requests, want 1", n)
+	}
+}
+
+func TestGenerate_errorReasons(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, "ALTER TABLE shop.asks ADD COLUMN parts JSON")
+	a.run(root, strings.Replace(answerFlow(theQuestion+" INTO asks.answer PARTS parts WHERE id = NEW.id ON ERROR CONTINUE"),
+		"error_code", "error_code, STEP.a.error_reason", 1))
+	id := 0
+	for want, failure := range map[string]modeltest.Failure{
+		"INVALID_PARAMETER model_context_full":   {Status: 429, Message: "Request too large"},
+		"INVALID_PARAMETER model_content_filter": {Status: 400, Code: "content_filter"},
+		"PRECONDITION_FAILED model_balance":      {Status: 200, Body: ": wait\n\n" + `data: {"error":{"code":402}}` + "\n\n"},
+		"INVALID_PARAMETER":                      {Status: 400},
+	} {
+		id++
+		a.provider.Fail(failure)
+		a.run(alice, askSQL(id))
+		a.answers(alice, id, "|error 0 0 0 "+want)
+	}
+}
+
+func TestGenerate_stopsWhileWaitingForRetry(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, answerFlow(theQuestion+intoAnswer+" AND question <> 'stop'"))
+	for id, restart := range []bool{false, true} {
+		a.provider.Fail(modeltest.Failure{Status: 429, Header: http.Header{"Retry-After": {"3600"}}})
+		a.run(alice, askSQL(id))
+		const retrying = "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'retrying'"
+		if a.eventually(root, retrying, "1"); restart {
+			a.restart()
+			a.eventually(root, retrying, "1")
+		}
+		a.run(alice, "UPDATE shop.asks SET question = 'stop'")
+		a.answers(alice, id, "|cancelled 0 0 0")
+	}
+}

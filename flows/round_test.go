@@ -276,3 +276,59 @@ func TestSchedule_warnsOfCreatorRows(t *testing.T) {
 		}
 	}
 }
+
+// TestRound_slowOwner has alice's first attempt outlast three rounds, which skip only her.
+func TestRound_slowOwner(t *testing.T) {
+	t.Parallel()
+	proceed := make(chan struct{})
+	s := openShopOn(t, engine.Options{Shards: 1}, func(h *engine.Host) {
+		run := h.Run
+		h.Run = func(ctx context.Context, id engine.Identity, req engine.Request, sink engine.Sink) error {
+			if id.As == "alice" {
+				select {
+				case <-proceed:
+				case <-ctx.Done():
+				}
+			}
+			return run(ctx, id, req, sink)
+		}
+	})
+	s.run(root, createLog+"; CREATE FLOW shop.f ON SCHEDULE '0 * * * *' FOR EACH USER DO ("+logs("''")+")")
+	const counts = "SELECT who, COUNT(*) FROM shop.log GROUP BY who ORDER BY who"
+	for hour := 1; hour <= 3; hour++ {
+		s.pass(time.Hour)
+		s.eventually(root, counts, fmt.Sprint("bob|", hour))
+		s.eventually(root, "SELECT COUNT(*) FROM system.flow_runs WHERE status = 'completed'", fmt.Sprint(2*hour-1))
+		s.runWhere("owner_id IS NULL AND status = 'waiting'")
+	}
+	close(proceed)
+	s.eventually(root, "SELECT status, COUNT(*) FROM system.flow_runs GROUP BY 1", "completed|7")
+	s.expect(root, counts, "alice|1 bob|3")
+}
+
+// A round that is stuck behind one owner's step is backed up, and then cancelled.
+func TestRound_cancelAndRestore(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s, hold := backedUpShop(t, folder)
+	hold.Store(true)
+	s.addOwners(3)
+	const create = "CREATE OR REPLACE FLOW shop.f ON SCHEDULE '@yearly' FOR EACH USER IN shop.orders DO (" +
+		"INSERT INTO shop.mails (text) VALUES ('held'); WAIT '1h'; INSERT INTO shop.mails (text) VALUES ('last')) WITH (timeout = '1h')"
+	s.run(root, create)
+	round := s.text(root, "RUN FLOW shop.f")
+	s.eventually(root, "SELECT message LIKE '%has started 3 runs%' FROM system.flows WHERE name = 'shop.f'", "true")
+	s.eventually(root, "SELECT COUNT(*) FROM shop.*.mails", "3")
+	s.completes("BACKUP DATABASE TO STORAGE safe")
+	s.cancel(round)
+	s.eventually(root, runStates, "cancelled|1 running|3")
+	s.eventually(root, "SELECT message FROM system.flows WHERE name = 'shop.f'", "")
+
+	restored := newServer(t, s, folder)
+	restored.completes("RESTORE DATABASE FROM STORAGE safe")
+	restored.eventually(root, runStates, "failed|1 waiting|3")
+	restored.pass(2 * time.Hour)
+	restored.eventually(user("u000002"), mailTexts, "held last")
+	restored.run(root, strings.Replace(create, "'last'", "'other'", 1))
+	restored.refuses(root, "RETRY FLOW shop.f CURRENT VERSION", fault.InvalidParameter)
+}

@@ -60,7 +60,7 @@ var tokenReaders = map[string]string{
 	"core/internal/request/procedure/program.go":  "replaces a step's values before parsing",
 	"core/internal/tables/mysqlschema/quoting.go": "changes quotes and spacing",
 	"flows/internal/literals/literals.go":         "finds the literal at a syntax error",
-	"flows/names.go":                              "replaces a step's values before parsing",
+	"flows/step_names.go":                         "replaces a step's values before parsing",
 	"server/internal/mysql/command.go":            "parses KILL 42, which the dialect lacks",
 }
 

@@ -4,7 +4,7 @@ package system_test
 // reasons. Use the names that the coverage test reports.
 var exemptions = map[string]string{
 	"table actions": "It records alarms and silent nodes when a timer notices them, which a short " +
-		"fault does not ensure. See flows/actions_test.go.",
+		"fault does not ensure. See flows/trigger_action_test.go.",
 	"table conditions": "It only keeps the table actions from recording an alarm twice.",
 	"statement CLUSTER RECOVER": "It may lose acknowledged writes, which every workload forbids. " +
 		"See core/engine/recover_shard_test.go and core/raft/recovery_test.go.",

@@ -1,6 +1,6 @@
 // Package textstream has the parts that STREAM and GENERATE steps share to write a
-// growing text into a row: a buffer between the reader and the writer, a timer for
-// silence, the pace of the writes, and the SQL names of the target.
+// growing text into a row. These are a buffer between the reader and the writer, a
+// timer for silence, the pace of the writes, and the SQL names of the target.
 //
 // It executes no SQL and starts no goroutines.
 package textstream

@@ -9,7 +9,7 @@ import (
 // A stream holds a bounded number of runs in memory, and divides that room among the owners of the
 // rows. An owner without room lags: its stored runs that are due queue in its share, its changes
 // stay in the history, and the stream reads on for everybody else. The share then has a cursor of
-// its own, from which the owner catches up (backlog.go). Invariants:
+// its own, from which the owner catches up (stream_backlog.go). Invariants:
 //
 //   - Every change up to stream.read has become a run, except those of a lagging owner after the
 //     cursor of its share.

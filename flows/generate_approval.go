@@ -25,7 +25,8 @@ import (
 //   - The call and its approval are stored in the run before the row shows them. Writing the
 //     parts changes neither, but may mislead the user, so the run then asks again under a new id.
 //   - A decision is a page of the run that is inserted once, by the statement or by the expiry; see
-//     approval_decide.go. It needs no worker, so it is accepted while the run is queued or paused.
+//     generate_approval_decide.go. It needs no worker, so it is accepted while the run is queued
+//     or paused.
 //   - The decision is copied into the run before the call is made. So a restored run without one
 //     has not made the call. It asks again under a new id, because the old one may have been used
 //     after the backup.

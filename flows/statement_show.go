@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -305,3 +307,32 @@ func shownJSON(r record) value.Value {
 
 // shownCell shortens a value as system.flow_steps shows it.
 func shownCell(c cell) cell { return c.Excerpt(mostShownOutput) }
+
+// A read-only caller sees how far a run has come, but none of its values or errors; see package
+// readonly. The asking node hides them, because the leader of a shard may run release 0.3.
+
+// hideValues removes the steps' inputs and outputs, and the error, from a run that a leader has
+// listed.
+func (r *run) hideValues() {
+	if r.Error != "" {
+		r.Error = privacy.HiddenFromReadOnly
+	}
+	for i := range r.Steps {
+		if len(r.Steps[i].Input) > 0 {
+			r.Steps[i].Input = []string{privacy.HiddenFromReadOnly}
+		}
+	}
+	for name, out := range r.Outputs {
+		r.Outputs[name] = out.Mapped(func(cell) cell {
+			return flowrun.CellOf(value.NewText(privacy.HiddenFromReadOnly))
+		})
+	}
+}
+
+// explainedError matches an explanation from the words that introduce its error; see reason.
+var explainedError = regexp.MustCompile(`( \(attempts: [^)]*\)|; it will retry).*`)
+
+// withoutError returns an explanation up to its error, if it has one.
+func withoutError(explanation string) string {
+	return explainedError.ReplaceAllString(explanation, "$1; the error is "+privacy.HiddenFromReadOnly)
+}

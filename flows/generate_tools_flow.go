@@ -17,8 +17,8 @@ import (
 )
 
 // A GENERATE step calls a flow as a RUN FLOW step does: it queues a child run in its own shard, and
-// waits until the child's end wakes it. tool_run.go has the child's side. Three commits make the
-// call happen once:
+// waits until the child's end wakes it. generate_tools_child_run.go has the child's side.
+// Three commits make the call happen once:
 //
 //  1. The child is queued together with the parent's run.Child.
 //  2. The child ends together with a page of the parent, which has the text for the model.
