@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -24,60 +23,78 @@ func (e *GoneError) Error() string {
 	return "live: the table is no longer available: " + string(e.Reason)
 }
 
-// errGone ends a reading because its table was dropped.
-var errGone error = &GoneError{TableDropped}
+var errTableDropped error = &GoneError{TableDropped}
 
-// errTrimmed stops a reading because history does not reach back to it.
+// errTrimmed stops a read because history no longer has the changes that it
+// needs. The subscriber then receives a Resync.
 var errTrimmed = errors.New("live: the required history has been trimmed")
 
 // yieldEvery is how many rows a snapshot or replay filters between two calls of fair.Yield. It is
 // low because a filter can be slow.
 const yieldEvery = 8
 
-// errCursor stops a resumption because its cursor is not of this history.
-var errCursor = errors.New("live: the cursor does not belong to this history")
+// errUnknownCursor stops a resume because the cursor does not belong to this
+// history. The subscriber then receives a Resync.
+var errUnknownCursor = errors.New("live: the cursor does not belong to this history")
 
-// reading is one Poll's use of the store. It holds a view while it lasts.
-type reading struct {
-	sub     *Subscription
-	query   *predicate.Query
-	user    ident.UserID
-	rows    table.Table
-	view    *store.View
-	applied clock.Seq // what the view holds of the shard
-	expired clock.Seq // rows with a lower seq have expired
-
-	work     workspace
-	rowsRead int64 // rows and changes
+// tableRead is one read of the rows that a query subscribes to. It holds a view
+// until it is closed.
+type tableRead struct {
+	ownerRows
+	hub          *Hub
+	query        *predicate.Query
+	applied      clock.Seq // the view contains the shard's commits up to this seq
+	expiredBelow clock.Seq // rows with a lower seq have expired
+	work         workspace // charged for temporary memory
+	rowsRead     int64     // rows and changes read, apart from those the query engine reads
 }
 
-func (r *reading) images() images {
-	return images{source: r.sub.hub.opts.Source, work: &r.work, owner: r.user}
+// storeRead is a tableRead for one subscription's Poll or Trace.
+type storeRead struct {
+	tableRead
+	sub *Subscription
 }
 
-func (r *reading) close() {
+func (r *tableRead) openView(h *Hub, shard ident.ShardID, g *queryGroup) error {
+	part, ok := h.opts.Source.Partition(g.query.Table, shard)
+	if !ok {
+		return errTableDropped
+	}
+	r.hub, r.query, r.user = h, g.query, g.key.feed.user
+	r.rows = table.Table{Part: part, Cold: h.opts.Cold}
+	r.view, r.applied = h.opts.Source.View(shard)
+	r.expiredBelow = clock.ExpiredBelow(h.opts.Now(), g.query.Table.TTL)
+	return nil
+}
+
+func (r *tableRead) images() images {
+	return images{source: r.hub.opts.Source, work: &r.work, owner: r.user}
+}
+
+func (r *tableRead) close() {
 	r.work.close()
 	r.view.Release()
 }
 
-// read lets a subscription that is not live do a piece of its work, with no
-// lock held.
-func (s *Subscription) read(ctx context.Context, now state, most int) error {
-	if !s.hub.enter() {
+// read does one bounded read of the store for a subscription that is not live: it
+// validates a cursor, loads a page or replays changes. No lock may be held.
+func (s *Subscription) read(ctx context.Context, current state, most int) error {
+	if !s.hub.beginRead() {
 		return nil
 	}
 	defer s.hub.reads.Done()
-	return s.failed(ctx, s.withLargeRows(ctx, func() error { return s.readInTurn(ctx, now, most) }))
+	err := s.withLargeRows(ctx, func() error { return s.readWithSlot(ctx, current, most) })
+	return s.handleReadResult(ctx, err)
 }
 
-func (s *Subscription) readInTurn(ctx context.Context, now state, most int) error {
+func (s *Subscription) readWithSlot(ctx context.Context, current state, most int) error {
 	slot, err := s.hub.reading.Acquire(ctx, s.claim())
 	if err != nil {
 		return err
 	}
 	defer slot.Release()
 	return s.compute(ctx, func(ctx context.Context, usage *cost.Usage) error {
-		err := s.readState(ctx, now, most, usage)
+		err := s.readState(ctx, current, most, usage)
 		for _, m := range s.out {
 			switch m := m.(type) {
 			case Batch:
@@ -94,7 +111,7 @@ func (s *Subscription) claim() fair.Claim {
 	return fair.Claim{User: s.owner, Role: ident.RoleUser}
 }
 
-// compute runs work in the subscriber's share of the processors, and at the subscriber's cost.
+// compute runs work in the subscriber's share of processor time, and charges the subscriber for it.
 func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
 	defer task.Pause()
@@ -104,47 +121,52 @@ func (s *Subscription) compute(ctx context.Context, work cost.Work) error {
 	return s.meter.Measure(ctx, work)
 }
 
-// failed does what an error of reading asks for, and returns ctx's.
-func (s *Subscription) failed(ctx context.Context, err error) error {
+// handleReadResult acts on the outcome of a read. It rechecks the subscriber's
+// access, and if err is not nil, restarts or ends the subscription. It returns an
+// error only if ctx has ended, in which case the read can be repeated.
+func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	var gone *GoneError
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return ctx.Err()
 	case err == nil && s.withinPublished():
 		return nil
-	case !s.Settle(): // which may be why it has failed
+	case !s.Settle(): // access was lost, which may also have caused err
 	case err == nil:
 		return nil
 	case errors.Is(err, errTrimmed):
 		s.restart(HistoryTrimmed)
 		return nil
-	case errors.Is(err, errCursor):
+	case errors.Is(err, errUnknownCursor):
 		s.restart(CursorUnknown)
 		return nil
-	case errors.Is(err, errSchema):
+	case errors.Is(err, errSchemaChanged):
 		s.finish(SchemaChanged, nil)
 	case errors.As(err, &gone):
 		s.finish(gone.Reason, nil)
 	case s.part && fault.Is(err, fault.RateLimitExceeded):
-		// This code lets the query over all groups omit a stranger's group, and go on.
+		// SUBSCRIPTION_LIMIT makes the query over all groups omit this group and
+		// continue with the others.
 		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
 	default:
 		s.finish(Failed, fault.From(err))
 	}
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	s.tellEndLocked()
+	s.emitEndLocked()
 	return nil
 }
 
-func (s *Subscription) readState(ctx context.Context, now state, most int, u *cost.Usage) error {
-	r, err := s.open(ctx)
+func (s *Subscription) readState(
+	ctx context.Context, current state, most int, u *cost.Usage,
+) error {
+	r, err := s.openRead(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.close()
 	defer func() { u.RowsRead += r.rowsRead }()
-	switch now {
+	switch current {
 	case resuming:
 		return r.resume(ctx)
 	case loading:
@@ -156,29 +178,24 @@ func (s *Subscription) readState(ctx context.Context, now state, most int, u *co
 	return r.replay(ctx, most)
 }
 
-// open begins a reading, which the caller must close.
-func (s *Subscription) open(ctx context.Context) (*reading, error) {
-	source, t := s.hub.opts.Source, s.group.query.Table
-	part, ok := source.Partition(t, s.shard.id)
-	if !ok {
-		return nil, errGone
+// openRead starts a read on the current view. The caller must close it.
+func (s *Subscription) openRead(ctx context.Context) (*storeRead, error) {
+	r := &storeRead{sub: s}
+	if err := r.openView(s.hub, s.shard.id, s.group); err != nil {
+		return nil, err
 	}
-	g := s.group
-	r := &reading{sub: s, user: g.key.feed.user, rows: table.Table{Part: part, Cold: s.hub.opts.Cold}}
-	r.query = r.work.open(ctx, s, g.query)
-	r.view, r.applied = source.View(s.shard.id)
-	r.expired = clock.ExpiredBelow(s.hub.opts.Now(), t.TTL)
+	r.query = r.work.open(ctx, s, r.query)
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	if s.shard.born == 0 {
-		s.shard.born = r.applied
+	if s.shard.firstViewSeq == 0 {
+		s.shard.firstViewSeq = r.applied
 	}
 	return r, nil
 }
 
-// covers returns errTrimmed unless the view still has every change after seq
-// and every version that was current at it.
-func (r *reading) covers(seq clock.Seq) error {
+// checkHistory returns errTrimmed unless the view still has every change after
+// seq, and every row version that was current at seq.
+func (r *storeRead) checkHistory(seq clock.Seq) error {
 	floor, err := r.rows.HistoryFloor(r.view, r.user)
 	if err == nil && seq < floor {
 		err = errTrimmed
@@ -186,7 +203,7 @@ func (r *reading) covers(seq clock.Seq) error {
 	return err
 }
 
-// restart tells the subscriber to drop what it has, and begins a new snapshot.
+// restart sends a Resync, so that the subscriber discards its rows, and starts a new snapshot.
 func (s *Subscription) restart(why ResyncReason) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -195,22 +212,21 @@ func (s *Subscription) restart(why ResyncReason) {
 
 func (s *Subscription) restartLocked(why ResyncReason) {
 	s.snap, s.held, s.round = newSnapshot(s.opts.LastRows), nil, nil
-	if s.sight != nil {
-		s.sight = &sight{}
+	if s.visible != nil {
+		s.visible = &visibleSet{}
 	}
 	s.opts.From = nil
 	s.out = append(s.out, Resync{Reason: why})
-	s.becomeLocked(loading, 0)
+	s.setStateLocked(loading, 0)
 }
 
-// become moves on to another state, unless the subscription has ended.
-func (s *Subscription) become(next state, pos clock.Seq) {
+func (s *Subscription) setState(next state, pos clock.Seq) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	s.becomeLocked(next, pos)
+	s.setStateLocked(next, pos)
 }
 
-func (s *Subscription) becomeLocked(next state, pos clock.Seq) {
+func (s *Subscription) setStateLocked(next state, pos clock.Seq) {
 	if s.state == ended {
 		return
 	}

@@ -12,70 +12,68 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// ctxEvery is the number of stored entries between two looks at the context.
-const ctxEvery = 256
+// checkContextEvery is the number of stored entries read between two checks for cancellation.
+const checkContextEvery = 256
 
-// replay reads the next changes from history, until it has composed most
-// events or read enough, or has reached the end of its view. Where that is all
-// that was published, the subscription becomes live.
+// replay reads the next changes from history, until it has built most events, has
+// reached a limit on reading, or is at the end of the view. If it has then read
+// everything that was published, the subscription becomes live.
 //
-// When it fails, or ctx ends, nothing has changed and it is done again.
-func (r *reading) replay(ctx context.Context, most int) error {
+// If it fails or ctx ends, the position is unchanged and the call can be repeated.
+func (r *storeRead) replay(ctx context.Context, most int) error {
 	s := r.sub
 	s.shard.mu.Lock()
-	p := r.progress(s.pos)
-	p.composer.held = s.held
+	p := r.newProgress(s.pos)
+	p.builder.held = s.held
 	s.shard.mu.Unlock()
-	if err := r.covers(p.pos); err != nil {
+	if err := r.checkHistory(p.pos); err != nil {
 		return err
 	}
 	var err error
-	if p.gone, err = r.expiries(p.pos); err != nil {
+	if p.expired, err = r.expiredAfter(p.pos); err != nil {
 		return err
 	}
-	if err := r.follow(ctx, p, most); err != nil {
+	if err := r.replayChanges(ctx, p, most); err != nil {
 		return err
 	}
 	for _, e := range p.events {
-		s.tell(e)
+		s.emit(e)
 	}
-	s.held = p.composer.held
-	if s.sight.lost() {
+	s.held = p.builder.held
+	if s.visible.needsResync() {
 		s.restart(StateNotKept)
 		return nil
 	}
-	if p.whole {
-		s.settle(p.pos)
+	if p.caughtUp {
+		s.endCommit(p.pos)
 	}
-	s.advance(p.pos, p.whole)
+	s.advanceReplay(p.pos, p.caughtUp)
 	return nil
 }
 
-// progress is how far a replay has come.
-type progress struct {
-	composer composer
+// replayProgress is the state of one call of replay. It is copied to the
+// subscription only if the call succeeds.
+type replayProgress struct {
+	builder  eventBuilder
 	events   []*Event
-	pos      clock.Seq // every change up to it was given to composer
-	whole    bool      // that is all the view has
-	sight    *sight    // of the subscriber
-	gone     []goneRow // after pos
+	pos      clock.Seq    // all changes up to this seq have been passed to builder
+	caughtUp bool         // pos has reached the end of the view
+	visible  *visibleSet  // nil if the subscriber has all matching rows
+	expired  []expiredRow // the STREAM rows that were removed or replaced after pos
 }
 
-func (r *reading) progress(pos clock.Seq) *progress {
-	s := r.sub.sight
-	return &progress{composer: composer{query: r.query, keyed: s != nil}, pos: pos, sight: s}
+func (r *storeRead) newProgress(pos clock.Seq) *replayProgress {
+	builder := eventBuilder{query: r.query, needsRowKeys: r.sub.visible != nil}
+	return &replayProgress{builder: builder, pos: pos, visible: r.sub.visible}
 }
 
-// follow gives the changes after p.pos to p.composer.
-func (r *reading) follow(ctx context.Context, p *progress, most int) (err error) {
-	opts := &r.sub.hub.opts
+// replayChanges passes the changes after p.pos to p.builder, until it has built
+// most events or reached a limit on reading.
+func (r *storeRead) replayChanges(ctx context.Context, p *replayProgress, most int) (err error) {
+	opts := &r.hub.opts
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, p.pos)
-	defer func() {
-		if closed := changes.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, changes.Close()) }()
 	bytes := 0
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
@@ -86,17 +84,17 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 			break
 		}
 		r.rowsRead++
-		told := len(p.events)
-		if err := p.remove(&im, seq); err != nil {
+		before := len(p.events)
+		if err := p.addExpired(&im, seq); err != nil {
 			return err
 		}
-		if err := p.take(changes, &im); err != nil {
+		if err := p.addChange(changes, &im); err != nil {
 			return err
 		}
 		if im.hasRedactedAuthor(r.query.Table) {
 			return errTrimmed
 		}
-		for _, e := range p.events[told:] {
+		for _, e := range p.events[before:] {
 			bytes += e.size
 		}
 		if n >= opts.ScanRows || len(p.events) >= most || bytes >= opts.TakeBytes ||
@@ -107,21 +105,22 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 	if err := changes.Err(); err != nil {
 		return err
 	}
-	if err := p.remove(&im, clock.MaxSeq); err != nil {
+	if err := p.addExpired(&im, clock.MaxSeq); err != nil {
 		return err
 	}
-	p.events = p.composer.flush(p.events)
-	p.pos, p.whole = max(p.pos, r.applied), true
+	p.events = p.builder.flush(p.events)
+	p.pos, p.caughtUp = max(p.pos, r.applied), true
 	return nil
 }
 
-func (p *progress) take(changes *table.Changes, im *images) error {
+func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	e := changes.Entry()
 	before, after, err := changes.Images()
 	if err != nil {
 		return err
 	}
-	// What had expired when another took its place is kept as deleted.
+	// History marks an expired row as deleted once another has replaced it, although
+	// it existed at the time of this change.
 	if before != nil {
 		before.Deleted = false
 	}
@@ -129,11 +128,11 @@ func (p *progress) take(changes *table.Changes, im *images) error {
 		after = nil
 	}
 	expired := false
-	if v := p.sight; v != nil {
-		if len(p.gone) > 0 && p.gone[0].seq == e.Seq { // a row had expired that it replaces
-			g := &p.gone[0]
-			if p.gone = p.gone[1:]; v.has(g) {
-				before, expired = &g.old, true
+	if v := p.visible; v != nil {
+		if len(p.expired) > 0 && p.expired[0].seq == e.Seq { // the change replaces an expired row
+			x := &p.expired[0]
+			if p.expired = p.expired[1:]; v.has(x) {
+				before, expired = &x.old, true
 			}
 		}
 		if before != nil && v.lacks(before.Seq) {
@@ -145,39 +144,40 @@ func (p *progress) take(changes *table.Changes, im *images) error {
 	}
 	im.set(e.Seq, before, after)
 	im.pk, im.expired = e.PK, expired
-	p.events, err = p.composer.add(p.events, im, e.Last)
+	p.events, err = p.builder.add(p.events, im, e.Last)
 	p.pos = e.Seq
 	return err
 }
 
-// remove tells of the rows that had expired and were removed before seq.
-func (p *progress) remove(im *images, seq clock.Seq) (err error) {
-	for ; err == nil && len(p.gone) > 0 && p.gone[0].seq < seq; p.gone = p.gone[1:] {
-		g := &p.gone[0]
-		p.pos = g.seq
-		old := &g.old
-		if !g.removed || !p.sight.has(g) {
-			old, p.sight.passed = nil, true
+// addExpired builds the Delete events for the expired rows that were removed
+// before seq, apart from those that the subscriber never had.
+func (p *replayProgress) addExpired(im *images, seq clock.Seq) (err error) {
+	for ; err == nil && len(p.expired) > 0 && p.expired[0].seq < seq; p.expired = p.expired[1:] {
+		x := &p.expired[0]
+		p.pos = x.seq
+		old := &x.old
+		if !x.removed || !p.visible.has(x) {
+			old, p.visible.skippedRemoval = nil, true
 		}
-		im.set(g.seq, old, nil)
-		im.pk, im.expired = g.pk, true
-		p.events, err = p.composer.add(p.events, im, g.last)
+		im.set(x.seq, old, nil)
+		im.pk, im.expired = x.pk, true
+		p.events, err = p.builder.add(p.events, im, x.last)
 	}
 	return err
 }
 
-// present returns r unless it is a tombstone.
-func present(r *row.Record) *row.Record {
+func unlessDeleted(r *row.Record) *row.Record {
 	if r == nil || r.Deleted {
 		return nil
 	}
 	return r
 }
 
-// advance notes that history was read up to pos. When that was the whole of a
-// view and nothing newer was published since, Publish takes over: it has the
-// same lock when it looks for whom to tell.
-func (s *Subscription) advance(pos clock.Seq, whole bool) {
+// advanceReplay records that history has been read up to pos. If whole is true,
+// pos is the end of the view; the subscription then becomes live unless something
+// newer was published. No change can be missed, because Publish holds the same
+// lock while it advances shard.published and collects the live subscriptions.
+func (s *Subscription) advanceReplay(pos clock.Seq, whole bool) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
 	if s.state == ended {
@@ -185,37 +185,36 @@ func (s *Subscription) advance(pos clock.Seq, whole bool) {
 	}
 	s.state, s.pos = lagging, pos
 	if whole && pos >= s.shard.published {
-		s.from = pos
-		if s.sight != nil {
-			s.sight.pages, s.sight.pageBytes = nil, 0
+		s.liveAfter = pos
+		if s.visible != nil {
+			s.visible.pages, s.visible.pageBytes = nil, 0
 		}
-		s.group.enter(s)
+		s.group.makeLive(s)
 	}
 }
 
-// resume checks the cursor that the subscriber brought and goes on behind it.
-func (r *reading) resume(ctx context.Context) error {
+func (r *storeRead) resume(ctx context.Context) error {
 	s := r.sub
 	from := *s.opts.From
-	start := max(from, s.known.Last) // beyond the cursor in the middle of a commit
+	start := max(from, s.known.Last) // Last is greater if only a part of a commit was received
 	if start > r.applied {
-		return errCursor
+		return errUnknownCursor
 	}
 	err := s.hub.opts.Source.Covered(r.query.Table, s.shard.id, r.user, from)
 	if fault.Is(err, fault.CursorTooOld) {
-		return errCursor
+		return errUnknownCursor
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.covers(from); err != nil {
+	if err := r.checkHistory(from); err != nil {
 		return err
 	}
-	if err := r.heard(from); err != nil {
+	if err := r.checkExpiriesKnown(from); err != nil {
 		return err
 	}
 	if ok, err := s.allowsCursor(from); !ok {
-		return cmp.Or(err, errCursor)
+		return cmp.Or(err, errUnknownCursor)
 	}
 	if start == from {
 		if start, err = r.commitStart(ctx, from); err != nil {
@@ -223,37 +222,34 @@ func (r *reading) resume(ctx context.Context) error {
 		}
 	}
 	s.snap = nil
-	if s.sight != nil && s.sight.aged == 0 { // else it goes on after another
-		s.sight.had, s.sight.aged = start, r.expired
+	// Skip this if the visible set was inherited from an earlier subscription.
+	if s.visible != nil && s.visible.expiredBelow == 0 {
+		s.visible.resumeSeq, s.visible.expiredBelow = start, r.expiredBelow
 		if r.query.Table.TTL > 0 {
-			r.resumed(from)
+			r.recordResume(from)
 			if err := r.hideExpired(from); err != nil {
 				return err
 			}
 		}
 	}
-	if !s.quiet {
+	if !s.silentResume {
 		s.out = append(s.out, Batch{Status: Ready, LastSeq: start})
 	}
-	s.become(lagging, start)
+	s.setState(lagging, start)
 	return nil
 }
 
-// commitStart returns where to go on after a cursor: at the cursor, or, when
-// the query has more to tell of the commit that the cursor is in, before that
-// commit. What history still has of the commit is told again then.
-func (r *reading) commitStart(ctx context.Context, from clock.Seq) (start clock.Seq, err error) {
+// commitStart returns the seq after which to resume for the cursor from. That is from
+// itself, unless it is inside a commit that has more events for the query. Then it is
+// the seq before that commit, which is delivered again as far as history still has it.
+func (r *storeRead) commitStart(ctx context.Context, from clock.Seq) (start clock.Seq, err error) {
 	it := r.view.Scan(r.rows.Part, store.Range{
 		Lo: row.ChangeKey(r.user, 0), Hi: row.ChangeKey(r.user, from+1), Reverse: true,
 	})
-	defer func() {
-		if closed := it.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, it.Close()) }()
 	inside := false
 	for n := 1; it.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%checkContextEvery == 0 && ctx.Err() != nil {
 			return 0, ctx.Err()
 		}
 		seq, last, err := splitChange(it)
@@ -265,7 +261,7 @@ func (r *reading) commitStart(ctx context.Context, from clock.Seq) (start clock.
 		case last:
 			return seq, nil
 		case !inside:
-			more, err := r.moreToTell(ctx, from)
+			more, err := r.commitHasMoreEvents(ctx, from)
 			if err != nil || !more {
 				return from, err
 			}
@@ -286,25 +282,19 @@ func splitChange(it store.Iterator) (seq clock.Seq, last bool, err error) {
 	return seq, c.Last, err
 }
 
-// moreToTell reports whether the rest of the commit after seq concerns the
-// query.
-func (r *reading) moreToTell(ctx context.Context, seq clock.Seq) (more bool, err error) {
-	p := r.progress(seq)
+func (r *storeRead) commitHasMoreEvents(ctx context.Context, seq clock.Seq) (more bool, err error) {
+	p := r.newProgress(seq)
 	im := r.images()
 	changes := r.rows.Changes(ctx, r.view, r.user, seq)
-	defer func() {
-		if closed := changes.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, changes.Close()) }()
 	for n := 1; changes.Next(); n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
-		if err := p.take(changes, &im); err != nil {
+		if err := p.addChange(changes, &im); err != nil {
 			return false, err
 		}
-		if p.composer.held != nil || len(p.events) > 0 {
+		if p.builder.held != nil || len(p.events) > 0 {
 			return true, nil
 		}
 		if changes.Entry().Last {

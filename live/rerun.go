@@ -15,8 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// rerun keeps the result of a query by running it again. Rows that are as they
-// were keep their entries.
+// rerun maintains a result by running the whole query again. Unchanged rows reuse their entries.
 type rerun struct {
 	entries map[string]*entry
 }
@@ -28,38 +27,36 @@ const entryOverhead = 160
 // Options.RerunTimeout.
 const rerunStretch = 5
 
-// keep implements keeper.
-func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
-	run := k.begin(g)
-	limited, cancel := g.hub.withRerunTimeout(ctx)
+func (m *rerun) maintain(
+	ctx context.Context, rr *resultRead, _ clock.Seq, _ int,
+) ([]*entry, bool, error) {
+	run := m.begin(rr)
+	limited, cancel := rr.hub.withRerunTimeout(ctx)
 	defer cancel()
-	columns, err := g.rerun.Run(limited, g.view, run.add)
+	columns, err := rr.rerun.Run(limited, rr.view, run.add)
 	switch {
 	case err != nil:
-		return nil, false, g.hub.rerunError(ctx, limited, err)
-	case !sameColumns(columns, g.query.Columns):
-		return nil, false, errSchema
+		return nil, false, rr.hub.rerunError(ctx, limited, err)
+	case !sameColumns(columns, rr.query.Columns):
+		return nil, false, errSchemaChanged
 	}
-	k.entries = run.now
+	m.entries = run.now
 	return run.entries, false, nil
 }
 
-func (k *rerun) begin(g *glance) *running {
-	return &running{query: g.query, hub: g.hub, memory: g.memory, before: k.entries,
+func (m *rerun) begin(rr *resultRead) *rerunCollector {
+	return &rerunCollector{query: rr.query, hub: rr.hub, memory: rr.memory, before: m.entries,
 		now: make(map[string]*entry)}
 }
 
-// withRerunTimeout returns a context that ends after Options.RerunTimeout.
 func (h *Hub) withRerunTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return fair.WithRunTimeout(ctx, h.opts.RerunTimeout, rerunStretch*h.opts.RerunTimeout)
 }
 
-// timedOut reports whether limited, which withRerunTimeout derived from ctx, has run out of time.
 func timedOut(ctx, limited context.Context) bool {
 	return ctx.Err() == nil && errors.Is(context.Cause(limited), context.DeadlineExceeded)
 }
 
-// rerunError returns the error to report for a run that failed with err.
 func (h *Hub) rerunError(ctx, limited context.Context, err error) error {
 	if !timedOut(ctx, limited) {
 		return err
@@ -88,7 +85,8 @@ func resultTooLarge(opts *Options) error {
 		opts.ResultRows, opts.ResultBytes)
 }
 
-// sameColumns reports whether a run gave the columns that were announced.
+// sameColumns reports whether a run returned the columns that were announced to
+// the subscribers, in which duplicate names are made unique.
 func sameColumns(run, announced []result.Column) bool {
 	if equalColumns(run, announced) {
 		return true
@@ -104,8 +102,7 @@ func equalColumns(a, b []result.Column) bool {
 	})
 }
 
-// running collects the rows of one run.
-type running struct {
+type rerunCollector struct {
 	query       *predicate.Query
 	hub         *Hub
 	memory      *memory.Account
@@ -115,13 +112,13 @@ type running struct {
 	id          []byte
 }
 
-func (r *running) add(row []value.Value) error {
+func (r *rerunCollector) add(row []value.Value) error {
 	if r.size.add(row); r.size.exceeds(&r.hub.opts) {
 		return resultTooLarge(&r.hub.opts)
 	}
 	r.identify(row)
 	e := r.before[string(r.id)]
-	if e == nil || !equal(e.row, row) {
+	if e == nil || !slices.Equal(e.row, row) {
 		e = &entry{id: string(r.id), row: slices.Clone(row)}
 		if err := e.adopt(r.query, r.memory); err != nil {
 			return err
@@ -132,7 +129,8 @@ func (r *running) add(row []value.Value) error {
 	return nil
 }
 
-// adopt charges for a new entry with values from the query engine, copies them, and sets its key.
+// adopt finishes a new entry whose values still belong to the query engine: it
+// charges account, copies the values and sets the key.
 func (e *entry) adopt(q *predicate.Query, account *memory.Account) error {
 	if err := account.Grow(e.size()); err != nil {
 		return err
@@ -142,7 +140,6 @@ func (e *entry) adopt(q *predicate.Query, account *memory.Account) error {
 	return nil
 }
 
-// keyValues returns the values of the columns that are marked as Key.
 func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 	for i, c := range columns {
 		if c.Key {
@@ -152,9 +149,9 @@ func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 	return key
 }
 
-// identify writes what tells a row from the others: its key, or all of it, and
-// a number where there are several alike.
-func (r *running) identify(row []value.Value) {
+// identify sets r.id to a unique id for a row: its key, or all its values if the
+// result has no key, followed by a counter if it is a duplicate.
+func (r *rerunCollector) identify(row []value.Value) {
 	r.id = appendRowIdentity(r.id[:0], r.query, row)
 	n := len(r.id)
 	for repeat := 1; r.now[string(r.id)] != nil; repeat++ {
@@ -173,7 +170,7 @@ func appendRowIdentity(dst []byte, q *predicate.Query, row []value.Value) []byte
 	return dst
 }
 
-// appendIdentity appends an encoding that no other value has.
+// appendIdentity appends an encoding of v that differs for any two distinct values.
 func appendIdentity(dst []byte, v value.Value) []byte {
 	dst = append(dst, byte(v.Kind()))
 	dst = binary.BigEndian.AppendUint64(dst, v.Uint())

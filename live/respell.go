@@ -9,7 +9,6 @@ import (
 // Under a case-insensitive collation, an UPDATE can change a primary key from 'ann' to 'Ann' and
 // leave it the same key. Clients compare keys exactly, so they are sent a delete and an insert.
 
-// respellsKey reports whether an update has changed the spelling of the primary key.
 func (im *images) respellsKey(q *predicate.Query) bool {
 	return slices.ContainsFunc(q.Table.PrimaryKey, func(k int) bool {
 		return im.before[k] != im.after[k]
@@ -28,12 +27,12 @@ func splitUpdate(q *predicate.Query, im *images, update *Event) (
 	if err != nil {
 		return nil, nil, err
 	}
-	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, row: im.seq, old: update.old,
+	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, rowSeq: im.seq, oldSeq: update.oldSeq,
 		Columns: q.Columns}
 	removal.setOld(q, im.before, old, nil)
 	removal.detach(im)
 	removal.measure()
-	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, row: im.seq, old: update.old,
+	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, rowSeq: im.seq, oldSeq: update.oldSeq,
 		Columns: q.Columns}
 	insert.Rows = append(insert.Rows, now)
 	insert.measure()

@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -11,63 +12,64 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// snapshot is how far the reading of a snapshot has come. Each page is read
-// from a view of its own, so that a slow subscriber holds none: a row that was
-// changed after seq is read as it was at seq, from the versions that history
-// keeps.
+// snapshot is the progress of loading a subscription's initial rows. Each page is
+// read from a new view, so that a slow subscriber holds none. A row that changed
+// after seq is read from history, as it was at seq.
 type snapshot struct {
-	seq   clock.Seq // what the snapshot shows; 0 until the first page
-	num   int       // of the next batch
-	next  []byte    // the first primary key of the next page; nil for the start
-	scans bool      // the query's index has too many keys to sort, so the table is scanned
+	seq      clock.Seq // all pages show the state at this seq; 0 before the first
+	num      int       // number of the next batch
+	next     []byte    // the first primary key of the next page; nil for the start
+	fullScan bool      // scan the table, because the index has too many keys to sort
 
 	choice pageChoice
 
-	// With LastRows a walk down the keys first finds where the rows begin.
+	// With LastRows, a backward scan first finds the key at which the snapshot
+	// starts. seeking is true until it has.
 	seeking bool
-	none    bool   // none are shown: the last one only tells where others begin
-	left    int    // rows that are still to be found
-	below   []byte // the walk goes on below this key; nil for the end
+	noRows  bool   // LastRows is 0: only the end of the existing rows is needed
+	left    int    // rows that the backward scan has yet to find
+	below   []byte // the backward scan continues below this key; nil at first
 
-	rows  [][]value.Value // of a page that has looked at enough for one Poll
+	rows  [][]value.Value // a partial page, carried over to the next Poll
 	bytes int
 }
 
 func newSnapshot(lastRows *int) *snapshot {
 	snap := &snapshot{}
 	if lastRows != nil {
-		snap.seeking, snap.left, snap.none = true, max(*lastRows, 1), *lastRows == 0
+		snap.seeking, snap.left, snap.noRows = true, max(*lastRows, 1), *lastRows == 0
 	}
 	return snap
 }
 
-// load reads a piece of the snapshot: a page, or less when ScanRows is reached.
-// When it fails, or ctx ends, the piece is read again.
-func (r *reading) load(ctx context.Context) error {
+// load reads the next page of the snapshot, or part of it if ScanRows is reached.
+// If it fails or ctx ends, the next call reads the same rows again.
+func (r *storeRead) load(ctx context.Context) error {
 	snap := r.sub.snap
-	sight := r.sub.sight
+	visible := r.sub.visible
 	if snap.seq == 0 {
 		snap.seq = r.applied
-		if sight != nil {
-			sight.aged, sight.shot = r.expired, snap.seq
+		if visible != nil {
+			visible.expiredBelow, visible.snapshotSeq = r.expiredBelow, snap.seq
 		}
 	}
-	if sight != nil {
-		r.expired = sight.aged // of all pages
+	if visible != nil {
+		r.expiredBelow = visible.expiredBelow // all pages use the same expiry cutoff
 	}
-	if err := r.covers(snap.seq); err != nil {
+	if err := r.checkHistory(snap.seq); err != nil {
 		return err
 	}
 	if snap.seeking {
-		if err := r.seek(ctx); err != nil || snap.seeking || snap.none {
+		if err := r.seekLastRows(ctx); err != nil || snap.seeking || snap.noRows {
 			return err
 		}
 	}
-	return r.page(ctx)
+	return r.readPage(ctx)
 }
 
-// seek walks down until it has found the first of the last rows.
-func (r *reading) seek(ctx context.Context) error {
+// seekLastRows scans backward for the first of the last LastRows matching rows.
+// If it reaches ScanRows first, the next call continues the scan.
+func (r *storeRead) seekLastRows(ctx context.Context) error {
 	snap := r.sub.snap
 	left, below := snap.left, snap.below
 	span := table.Span{Lo: r.query.Lo, Hi: r.query.Hi, Reverse: true}
@@ -84,26 +86,27 @@ func (r *reading) seek(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case left == 0 && snap.none:
-		r.sub.sight.low = string(append(below, 0))
+	case left == 0 && snap.noRows:
+		r.sub.visible.firstKey = string(append(below, 0))
 	case left == 0:
 		snap.seeking, snap.next = false, below
-		r.sub.sight.low = string(below)
+		r.sub.visible.firstKey = string(below)
 	case end == nil:
 		snap.seeking, snap.next = false, nil
 	default:
 		snap.left, snap.below = left, end
 		return nil
 	}
-	if snap.none {
-		r.finish(*snap, true)
+	if snap.noRows {
+		r.emitBatch(*snap, true)
 	}
 	return nil
 }
 
-// page reads rows upwards until a batch is full.
-func (r *reading) page(ctx context.Context) error {
-	snap, opts := r.sub.snap, &r.sub.hub.opts
+// readPage reads rows in key order, and emits a batch once it is full or the rows
+// end. A partial page is saved for the next Poll.
+func (r *storeRead) readPage(ctx context.Context) error {
+	snap, opts := r.sub.snap, &r.hub.opts
 	p := *snap
 	span := table.Span{Lo: r.query.Lo, Hi: r.query.Hi}
 	if snap.next != nil {
@@ -126,23 +129,23 @@ func (r *reading) page(ctx context.Context) error {
 		return err
 	}
 	if r.query.Table.TTL > 0 {
-		r.sub.sight.addPage(pageRead{next, r.applied})
-		r.began(snap.seq)
+		r.sub.visible.addPage(pageRead{next, r.applied})
+		r.recordSnapshotStart(snap.seq)
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
-	p.next, p.scans, p.choice = next, snap.scans, snap.choice
-	// A page that the subscriber has no memory to keep is delivered as it is.
-	if next != nil && !full && r.sub.hasRoom(p.bytes) {
+	p.next, p.fullScan, p.choice = next, snap.fullScan, snap.choice
+	// Deliver a partial page at once if there is no memory to save it.
+	if next != nil && !full && r.sub.canRetainPage(p.bytes) {
 		*snap = p
 		return nil
 	}
-	r.finish(p, next == nil)
+	r.emitBatch(p, next == nil)
 	return nil
 }
 
-// finish tells the rows of p as a batch, and waits for the subscriber to ask
-// for the next one unless it was the last.
-func (r *reading) finish(p snapshot, last bool) {
+// emitBatch adds the rows of p to the output as a Batch. After the last batch,
+// the subscription replays history; after any other, it waits for NextBatch.
+func (r *storeRead) emitBatch(p snapshot, last bool) {
 	s := r.sub
 	b := Batch{Rows: p.rows, Num: p.num, HasMore: !last, Status: LoadingBatch}
 	switch {
@@ -154,32 +157,28 @@ func (r *reading) finish(p snapshot, last bool) {
 	s.out = append(s.out, b)
 	if last {
 		s.snap = nil
-		s.become(lagging, p.seq)
+		s.setState(lagging, p.seq)
 		return
 	}
 	p.num, p.rows, p.bytes = p.num+1, nil, 0
 	s.snap = &p
-	s.become(waiting, 0)
+	s.setState(waiting, 0)
 }
 
-// rowVisitor receives a row with its decoded values, and reports whether it wants more.
+// rowVisitor receives a row with its decoded values, and returns false to stop the scan.
 type rowVisitor func(pk []byte, rec *row.Record, vals []value.Value) (bool, error)
 
-// walk gives visit the matching rows of a span as they were at the snapshot's
-// seq, until visit wants no more, ScanRows are read or the span ends. It
-// returns the bound at which a walk in the same direction goes on, nil at the
-// span's end. wanted is the number of rows that visit is looking for.
-func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
+// walk calls visit for the matching rows of a span, as they were at the snapshot's
+// seq. It stops when visit returns false, ScanRows rows have been read, or the span
+// ends. It returns the bound at which to continue in the same direction, or nil at
+// the end of the span. wanted is the number of rows that visit needs.
+func (r *storeRead) walk(ctx context.Context, span table.Span, wanted int,
 	visit rowVisitor) (next []byte, err error) {
 	rows, rest, err := r.openSpan(ctx, span, wanted)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if closed := rows.Close(); err == nil {
-			err = closed
-		}
-	}()
+	defer func() { err = cmp.Or(err, rows.Close()) }()
 	im := r.images()
 	var rec row.Record
 	for n := 1; rows.Next(); n++ {
@@ -188,16 +187,16 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		}
 		r.rowsRead++
 		r.sub.snap.choice.budget--
-		goOn, found := true, false
+		more, found := true, false
 		rec, found, err = r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
-		if err == nil && found && rec.Seq >= r.expired {
+		if err == nil && found && rec.Seq >= r.expiredBelow {
 			im.set(rec.Seq, nil, &rec)
-			goOn, err = r.visitMatch(rows.PK(), &im, visit)
+			more, err = r.visitMatch(rows.PK(), &im, visit)
 		}
 		switch {
 		case err != nil:
 			return nil, err
-		case goOn && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
+		case more && n < r.hub.opts.ScanRows && r.sub.snap.choice.budget > 0 &&
 			!r.work.hasLargeRows():
 		default:
 			return boundAfter(rows.PK(), span.Reverse), nil
@@ -209,7 +208,6 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 	return boundAfter(rest, span.Reverse), nil
 }
 
-// boundAfter returns the bound at which a walk continues after a key.
 func boundAfter(pk []byte, reverse bool) []byte {
 	if reverse {
 		return bytes.Clone(pk)
@@ -217,8 +215,7 @@ func boundAfter(pk []byte, reverse bool) []byte {
 	return append(bytes.Clone(pk), 0)
 }
 
-// visitMatch calls visit if the new row of im matches.
-func (r *reading) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
+func (r *storeRead) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, error) {
 	if err := im.load(r.query.Table); err != nil {
 		return false, err
 	}
@@ -229,11 +226,11 @@ func (r *reading) visitMatch(pk []byte, im *images, visit rowVisitor) (bool, err
 	return visit(pk, im.new, im.after)
 }
 
-// asOf returns the version of a row that was current at seq, and whether there
-// was one that is not deleted. rec is the present one.
+// asOf returns the version of a row that was current at seq, given its current
+// version rec. found is false if the row did not exist at seq.
 //
-// REQUIRES: covers(seq).
-func (r *reading) asOf(seq clock.Seq, pk []byte, rec row.Record) (
+// REQUIRES: checkHistory(seq) has succeeded.
+func (r *storeRead) asOf(seq clock.Seq, pk []byte, rec row.Record) (
 	_ row.Record, found bool, err error) {
 	rec, found, err = r.rows.AsOf(r.view, r.user, pk, rec, seq)
 	return rec, found && !rec.Deleted, err

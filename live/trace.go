@@ -15,21 +15,21 @@ import (
 // Outcome describes how one subscription handled a change to a row.
 type Outcome string
 
-// The values of [Outcome]. In the comments, "it" is the change.
+// The values of [Outcome].
 const (
-	InSnapshot Outcome = "snapshot"  // it is not newer than the initial snapshot or cursor
-	InLoading  Outcome = "loading"   // the snapshot that will include it is still loading
+	InSnapshot Outcome = "snapshot"  // the initial snapshot or cursor already covers the change
+	InLoading  Outcome = "loading"   // the snapshot that will include the change is still loading
 	Filtered   Outcome = "filtered"  // the row matches neither before nor after the change
 	Unchanged  Outcome = "unchanged" // the row matches, but no selected column changed
-	Queued     Outcome = "queued"    // it is in the subscriber's queue
-	Lagging    Outcome = "lagging"   // it will be delivered from history
-	Conflated  Outcome = "conflated" // it was superseded by a later change to the row
-	Delivered  Outcome = "delivered" // Poll has returned it
+	Queued     Outcome = "queued"    // the event is in the subscriber's queue
+	Lagging    Outcome = "lagging"   // the change will be delivered from history
+	Conflated  Outcome = "conflated" // a later change to the row superseded this one
+	Delivered  Outcome = "delivered" // Poll has returned the event
 
 	// The remaining outcomes apply only to materialized results. For those, Conflated
 	// means that a row in a window changed again before the result was updated.
-	Pending   Outcome = "pending"   // the result does not include it yet
-	Evaluated Outcome = "evaluated" // the result includes it, but its events are no longer known
+	Pending   Outcome = "pending"   // the result does not include the change yet
+	Evaluated Outcome = "evaluated" // the result includes the change; its events are forgotten
 	Shown     Outcome = "shown"     // the row, or its group, is in the subscriber's result
 	Hidden    Outcome = "hidden"    // the row, or its group, is not in the subscriber's result
 )
@@ -50,35 +50,36 @@ type Step struct {
 	Position *int
 }
 
-// delivery is a change that was handed out.
 type delivery struct {
 	seq clock.Seq
 	at  time.Time
 }
 
-// deliveries is the number of the latest ones that a subscription knows.
-const deliveries = 32
+// maxLogEntries is the number of recent deliveries or evaluations that a
+// subscription retains for Trace.
+const maxLogEntries = 32
 
-// deliveryLog keeps the latest deliveries. Its memory grows with its use.
+// deliveryLog is a ring buffer of a subscription's latest deliveries, for Trace.
+// It grows on demand, up to maxLogEntries.
 type deliveryLog struct {
-	kept []delivery
-	next int // where the next one goes, once kept is full
+	entries []delivery
+	next    int // the index to overwrite next, once entries is full
 }
 
 func (l *deliveryLog) add(d delivery) {
-	if len(l.kept) < deliveries {
-		l.kept = append(l.kept, d)
+	if len(l.entries) < maxLogEntries {
+		l.entries = append(l.entries, d)
 		return
 	}
-	l.kept[l.next] = d
-	l.next = (l.next + 1) % deliveries
+	l.entries[l.next] = d
+	l.next = (l.next + 1) % maxLogEntries
 }
 
-// find returns when a change was handed out, and whether the log reaches back
-// that far.
+// find returns when the change with this seq was delivered, or the zero time if
+// it is not in the log. reaches reports whether the log goes back that far.
 func (l *deliveryLog) find(seq clock.Seq) (at time.Time, reaches bool) {
-	reaches = len(l.kept) < deliveries
-	for _, d := range l.kept {
+	reaches = len(l.entries) < maxLogEntries
+	for _, d := range l.entries {
 		if d.seq == seq {
 			return d.at, true
 		}
@@ -96,38 +97,37 @@ func (l *deliveryLog) find(seq clock.Seq) (at time.Time, reaches bool) {
 // an empty Op reports whether the row or its group is in the result.
 func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) ([]Step, error) {
 	s, ok := h.Get(id)
-	if !ok {
+	if !ok || s.query() == nil {
 		return nil, fault.New(fault.NotFound, "live query %q does not exist", id)
 	}
 	if s.reader {
 		return nil, fault.New(fault.PermissionDenied, "live query %q reads another user's rows, "+
 			"whose history is private; trace a live query of that user instead", id)
 	}
-	if !h.enter() {
+	if !h.beginRead() {
 		return nil, fault.New(fault.ShuttingDown, "the server is shutting down")
 	}
 	defer h.reads.Done()
-	r, err := s.open(ctx)
+	r, err := s.openRead(ctx)
 	if err != nil {
 		return nil, fault.New(fault.NotFound, "the table of live query %q no longer exists", id)
 	}
 	defer r.close()
 	r.work.poller = nil
-	t := &tracer{reading: r, pk: pk, im: r.images()}
+	t := &tracer{storeRead: r, pk: pk, im: r.images()}
 	steps, err := t.trace(ctx, most)
-	if errors.Is(err, errSchema) {
+	if errors.Is(err, errSchemaChanged) {
 		err = fault.New(fault.Unsupported,
 			"the table's schema has changed since live query %q was compiled; try again", id)
 	}
 	return steps, err
 }
 
-// tracer is one Trace.
 type tracer struct {
-	*reading
+	*storeRead
 	pk      []byte
 	im      images
-	was, is bool // the row of im matches before and after its change
+	was, is bool // whether the row in im matches before and after its change
 }
 
 func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) {
@@ -144,20 +144,20 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 		before := last
 		last = &versions[i]
 		if i == 0 && (len(versions) > most || last.Seq <= floor) {
-			continue // what was there before it is not known
+			continue // the previous version is unknown, so the change can't be classified
 		}
 		next := clock.Seq(0)
 		if i+1 < len(versions) {
 			next = versions[i+1].Seq
 		}
-		step, err := t.judge(before, last, next)
+		step, err := t.traceChange(before, last, next)
 		if err != nil {
 			return nil, err
 		}
 		steps = append(steps, step)
 	}
-	if t.sub.kept != nil {
-		step, known, err := t.standing(last)
+	if t.sub.resultSub != nil {
+		step, known, err := t.finalStep(last)
 		if err != nil {
 			return nil, err
 		}
@@ -168,9 +168,8 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 	return steps, nil
 }
 
-// versions returns the latest versions of a row, at most so many, the oldest
-// first.
-func (r *reading) versions(ctx context.Context, pk []byte, most int) (
+// versions returns the latest versions of a row, up to most of them, oldest first.
+func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 	out []row.Record, err error,
 ) {
 	now, found, err := r.rows.Get(ctx, r.view, r.user, pk)
@@ -204,29 +203,27 @@ func (r *reading) versions(ctx context.Context, pk []byte, most int) (
 	return out, nil
 }
 
-// judge says what became of the change from one version of a row to another.
-// next is the row's next change, 0 for none.
-func (t *tracer) judge(before, after *row.Record, next clock.Seq) (Step, error) {
+// traceChange returns the Step for a row's change from before to after. next is
+// the seq of the row's next change, or 0 if there is none.
+func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, error) {
 	step := Step{Seq: after.Seq, Op: Update}
-	if before != nil {
-		before = present(before)
-	}
+	before = unlessDeleted(before)
 	switch {
 	case after.Deleted:
 		step.Op = Delete
 	case before == nil:
 		step.Op = Insert
 	}
-	t.im.set(after.Seq, before, present(after))
-	if t.sub.kept != nil {
-		err := t.judgeKept(&step, next)
+	t.im.set(after.Seq, before, unlessDeleted(after))
+	if t.sub.resultSub != nil {
+		err := t.traceResultChange(&step, next)
 		return step, err
 	}
-	e, err := judge(t.query, &t.im)
+	e, err := eventOf(t.query, &t.im)
 	if err != nil {
 		return step, err
 	}
-	if e != nil && !e.same {
+	if e != nil && !e.unchanged {
 		step.Type, step.Reason = e.Type, e.Reason
 		step.Outcome, step.At = t.sub.outcome(after.Seq)
 		return step, nil
@@ -239,7 +236,8 @@ func (t *tracer) judge(before, after *row.Record, next clock.Seq) (Step, error) 
 	return step, nil
 }
 
-// outcome returns what became of a change that concerns the query.
+// outcome returns the delivery status of a change that causes an event for the
+// query, and the time of its delivery if that is known.
 func (s *Subscription) outcome(seq clock.Seq) (Outcome, time.Time) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -253,7 +251,8 @@ func (s *Subscription) outcome(seq clock.Seq) (Outcome, time.Time) {
 		return InSnapshot, at
 	case s.state == lagging && seq > s.pos:
 		return Lagging, at
-	case s.state == live && (seq > s.shard.told || s.at.event != nil && seq >= s.at.event.Seq):
+	case s.state == live &&
+		(seq > s.shard.queuedSeq || s.queuePos.event != nil && seq >= s.queuePos.event.Seq):
 		return Queued, at
 	case s.opts.Policy == Conflate && reaches:
 		return Conflated, at

@@ -49,8 +49,8 @@ func (x *Executor) Describe(
 	return d, err
 }
 
-// failsAnyExecution reports whether an error of binding is the statement's own fault. Others
-// depend on the values of its parameters, on the acting user, or on rows that this node lacks.
+// failsAnyExecution reports whether an error of Describe would also fail every execution. Other
+// errors depend on the parameters, on the acting user, or on rows that this node lacks.
 func failsAnyExecution(err error) bool {
 	switch fault.CodeOf(err) {
 	case fault.InvalidSQL, fault.TableNotFound, fault.ColumnNotFound, fault.NamespaceNotFound,
@@ -61,7 +61,7 @@ func failsAnyExecution(err error) bool {
 }
 
 func (r *run) describe(ctx context.Context, describe Describer) (d Description, err error) {
-	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
+	if r.id, err = r.x.identityFor(ctx, r.id, r.st); err != nil {
 		return d, err
 	}
 	r.memory.Open(r.x.Memory, payerOf(r.id))

@@ -7,7 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
@@ -18,8 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// StoreFile runs statements that write a table of files, which others may not, and has beside
-// written with their rows, in one command. It is for core/files, on the node that leads the shard.
+// StoreFile runs statements that write a table of files, which ordinary requests may not do. The
+// writes in beside are committed in the same command. It is for core/files, on the shard's leader.
 func (x *Executor) StoreFile(
 	ctx context.Context, id session.Identity, statements []Query, beside []command.Write,
 ) (done []Table, err error) {
@@ -72,25 +71,20 @@ func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) e
 	return err
 }
 
-// MayUse returns an error unless somebody may read, or write, rows of a table that are the
-// identity's Owner's.
+// MayUse returns an error unless id may read, or with write change, the rows of id.Owner() in t.
 func (x *Executor) MayUse(id session.Identity, t *ddl.Table, write bool) error {
 	v := x.Env.DB.View()
 	defer v.Release()
-	rights := access.Rights{
-		ID: id, Catalog: x.Reader.Catalog.Snapshot(), Lookup: x.Accounts.Target,
-		Groups: groups{x.groups, v},
-	}
-	if err := rights.CheckTable(t, id.Owner(), write); err != nil || !write {
+	if err := x.rightsIn(id, v).CheckTable(t, id.Owner(), write); err != nil || !write {
 		return err
 	}
 	return t.RequireOwner(id.Owner())
 }
 
-// makesFiles reports whether a statement failed since a namespace has no table of files yet, and
-// makes it.
-func (x *Executor) makesFiles(ctx context.Context, k dialect.Kind, err error) (bool, error) {
-	ns, ok := lacksFiles(err)
+// createFilesTable creates a namespace's table of files if its absence has caused err, and reports
+// whether it has. Otherwise it returns err.
+func (x *Executor) createFilesTable(ctx context.Context, k dialect.Kind, err error) (bool, error) {
+	ns, ok := missingFilesTable(err)
 	addsRule := k == dialect.Grant || k == dialect.Revoke || k == dialect.CreatePolicy
 	if !ok || x.MakeFiles == nil || k.Info().Class == dialect.Schema && !addsRule {
 		return false, err
@@ -101,8 +95,8 @@ func (x *Executor) makesFiles(ctx context.Context, k dialect.Kind, err error) (b
 	return true, x.Reader.CatchUp(ctx)
 }
 
-// lacksFiles returns the namespace whose table of files was named and is not there.
-func lacksFiles(err error) (ident.NamespaceID, bool) {
+// missingFilesTable reports whether err is about a missing table of files, and in which namespace.
+func missingFilesTable(err error) (ident.NamespaceID, bool) {
 	var absent *catalog.Absent
 	if !fault.Is(err, fault.TableNotFound) || !errors.As(err, &absent) {
 		return "", false

@@ -1,44 +1,47 @@
 package exec
 
 import (
+	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// groups are those of one state.
-type groups struct {
+// groupsInView reads groups and their members from one view of the store.
+type groupsInView struct {
 	group.Reader
 	view *store.View
 }
 
-var _ access.Groups = groups{}
+var _ access.Groups = groupsInView{}
 
-// Exists implements access.Groups.
-func (g groups) Exists(id ident.GroupID) (bool, error) {
+func (g groupsInView) Exists(id ident.GroupID) (bool, error) {
 	found, err := g.Find(g.view, id)
 	return found != nil, err
 }
 
-// Role implements access.Groups.
-func (g groups) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
+func (g groupsInView) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	return g.Reader.Role(g.view, id, u)
 }
 
 // cachedGroups remembers the last role that it has read, because a statement asks for the same
 // one several times for each of its tables. The view is immutable, so the role can't be outdated.
 type cachedGroups struct {
-	groups
+	groupsInView
 	last atomic.Pointer[memberRole]
 }
 
@@ -48,45 +51,43 @@ type memberRole struct {
 	role  ident.MemberRole
 }
 
-// Role implements access.Groups.
 func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	if last := c.last.Load(); last != nil && last.group == g && last.user == u {
 		return last.role, nil
 	}
-	role, err := c.groups.Role(g, u)
+	role, err := c.groupsInView.Role(g, u)
 	if err == nil {
 		c.last.Store(&memberRole{g, u, role})
 	}
 	return role, err
 }
 
-// joined are the groups whose rows ns.groups.t means: those that the user of a run belongs to,
-// of a live query one by one.
-type joined struct {
-	groups
+// ownerResolver implements result.Groups and result.Owners for a run. It resolves the table names
+// that cover several owners, such as ns.groups.t (the user's groups) and ns.*.t (all owners).
+type ownerResolver struct {
+	groupsInView
 	run   *run
 	state *reading.State
 	step  *run // the step of run's CALL whose rights apply to ns.*.t; nil elsewhere
 }
 
-var _ result.Groups = joined{}
+var _ result.Groups = ownerResolver{}
 
-func (r *run) joined(s *reading.State) joined {
-	return joined{groups: groups{r.x.groups, s.View}, run: r, state: s}
+func (r *run) ownerResolver(s *reading.State) ownerResolver {
+	return ownerResolver{groupsInView: groupsInView{r.x.groups, s.View}, run: r, state: s}
 }
 
-// List implements result.Groups.
-func (j joined) List() (ids []ident.GroupID, err error) {
+func (j ownerResolver) List() (ids []ident.GroupID, err error) {
 	if role := j.run.id.Role; role == ident.RoleMonitor { // even if it is a member
 		return nil, fault.New(fault.PermissionDenied, "role %s may not read the rows of groups", role)
 	}
-	switch of := j.run.of; {
+	switch of := j.run.inboxGroup; {
 	case of == nil:
-		noted := &j.run.owners
-		noted.remoteGroups = nil
+		owners := &j.run.owners
+		owners.remoteGroups = nil
 		err = j.Joined(j.view, j.run.id.User(), func(g ident.GroupID, _ time.Time) error {
 			if j.isRemote(g) {
-				noted.remoteGroups = append(noted.remoteGroups, g.Owner())
+				owners.remoteGroups = append(owners.remoteGroups, g.Owner())
 			} else {
 				ids = append(ids, g)
 			}
@@ -98,14 +99,13 @@ func (j joined) List() (ids []ident.GroupID, err error) {
 	return ids, err
 }
 
-// Has implements result.Groups.
-func (j joined) Has(g ident.GroupID) (bool, error) {
+func (j ownerResolver) Has(g ident.GroupID) (bool, error) {
 	role, err := j.Role(g, j.run.id.User())
 	return role != "", err
 }
 
-// Joined returns the groups that may have a user as a member, and since when, as this node has
-// them.
+// Joined returns the groups that this node lists for a user, with the time of each joining. The
+// list may include groups that the user has left.
 func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 	v := x.Env.DB.View()
 	defer v.Release()
@@ -117,14 +117,14 @@ func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 	return all, err
 }
 
-// asMember has a live query over the rows of a group end when who runs r may not read them any
-// more.
-func (r *run) asMember(spec *live.Spec) {
+// requireMembership sets spec.May so that a live query on a group's rows ends when the subscriber
+// may no longer read them.
+func (r *run) requireMembership(spec *live.Spec) {
 	g, ok := spec.User.Group()
 	if !ok {
 		return
 	}
-	// Members share results, so each run has the rights and limits of the one who causes it.
+	// Members share results, so an evaluation has the rights and limits of the member who causes it.
 	spec.RunOwnQuery = spec.Query.Sharing.Private == ""
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
@@ -134,11 +134,11 @@ func (r *run) asMember(spec *live.Spec) {
 	spec.May = func() error {
 		v := x.Env.DB.View()
 		defer v.Release()
-		is := groups{x.groups, v}
+		groups := groupsInView{x.groups, v}
 		if inbox {
-			return inInbox(id, is, g, table)
+			return checkInInbox(id, groups, g, table)
 		}
-		rights := access.Rights{ID: id, Groups: &cachedGroups{groups: is}}
+		rights := access.Rights{ID: id, Groups: &cachedGroups{groupsInView: groups}}
 		for _, t := range follows {
 			if err := rights.CheckTable(t, owner, false); err != nil {
 				return err
@@ -148,12 +148,84 @@ func (r *run) asMember(spec *live.Spec) {
 	}
 }
 
-// inInbox returns GROUP_NOT_FOUND unless ns.groups.t includes a group's rows for a caller. A
+// checkInInbox returns GROUP_NOT_FOUND unless ns.groups.t includes a group's rows for a caller. A
 // caller who acts for nobody gets the groups of their own account.
-func inInbox(id session.Identity, is groups, g ident.GroupID, t *ddl.Table) error {
-	role, err := is.Role(g, id.User())
+func checkInInbox(id session.Identity, groups groupsInView, g ident.GroupID, t *ddl.Table) error {
+	role, err := groups.Role(g, id.User())
 	if err == nil && !access.InInbox(id, t, g, role) {
 		return group.NotFound(g)
 	}
 	return err
+}
+
+// recordMemberships makes the commit validate the memberships that decide which
+// owners ns.groups.t or ns.@members.t covers. A new member would bring rows that no
+// scan has recorded.
+func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) error {
+	switch {
+	case !env.ValidatesReads:
+	case set == result.GroupMembers && env.Group != "":
+		j.recordDocuments(env, catalog.KeptMembers, env.Group.Owner(), "")
+	case set == result.JoinedGroups:
+		user := j.run.id.User()
+		j.recordDocuments(env, catalog.KeptJoined, user, "")
+		return j.Joined(j.view, user, func(g ident.GroupID, _ time.Time) error {
+			j.recordDocuments(env, catalog.KeptMembers, g.Owner(), string(user))
+			j.recordDocuments(env, catalog.KeptGroups, g.Owner(), "") // which a DROP GROUP changes
+			return nil
+		})
+	}
+	return nil
+}
+
+// recordDocuments makes the commit validate an owner's system document of kind k with the given
+// name, or all of that kind if name is "".
+func (j ownerResolver) recordDocuments(
+	env *result.Env, k *catalog.Kept, owner ident.UserID, name string,
+) {
+	t, shard := k.Table(), env.Layout().Of(owner)
+	if !j.state.InView(shard) {
+		return
+	}
+	var spans []readset.Span
+	if name != "" {
+		key := value.AppendKey(nil, value.NewText(name))
+		spans = []readset.Span{{Lo: key, Hi: append(slices.Clip(key), 0)}}
+	}
+	env.Validated.Add(readset.Target{
+		Table: t.ID, Schema: t.Version, Shard: shard, Partition: t.Partition(shard), Owner: owner,
+	}, spans...)
+}
+
+// groupCheckingRights wraps Rights to detect that a table with OWNERS = 'groups' is read without a
+// group, for withGroupWarning. Every execution checks rights, so this covers views and cached
+// plans.
+type groupCheckingRights struct {
+	access.Rights
+	run *run
+}
+
+func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error {
+	if t.Owners == ddl.GroupOwners && !write {
+		r := g.run
+		if r.stepOf != nil {
+			r = r.stepOf.caller
+		}
+		if r.id.Group == "" && owner == r.id.User() {
+			r.owners.groupTable = t
+		}
+	}
+	return g.Rights.CheckTable(t, owner, write)
+}
+
+// withGroupWarning returns warnings, with one more if the statement has read a table of groups
+// without naming a group. It does not modify its argument.
+func (r *run) withGroupWarning(warnings []string) []string {
+	t := r.owners.groupTable
+	if t == nil {
+		return warnings
+	}
+	return append(slices.Clip(warnings), fmt.Sprintf("%s has OWNERS = 'groups', but this read names "+
+		"no group; name one with the client's option group, X-Group-ID or EXECUTE IN GROUP, or read "+
+		"all of your groups from %s.groups.%s", t.FullName(), t.Namespace, t.Name))
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -18,11 +17,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// origin returns whom the history names for the statement's writes. It is nil if neither a label
-// nor the history of a table needs to know. planned may be nil.
+// origin returns the author and label that the history records for the statement's
+// writes. It is nil if there is no label and no written table has a history.
+// planned may be nil.
 //
-// A label is recorded even while no table has a history. Otherwise a later undo would miss the
-// label's first writes.
+// A label is recorded even while no table has a history. Otherwise a later undo
+// would miss the label's first writes.
 func (r *run) origin(planned *result.Result) (*row.Origin, error) {
 	if r.req.Label == "" && !writesHistory(planned) {
 		return nil, nil
@@ -63,8 +63,8 @@ func writesHistory(planned *result.Result) bool {
 	return false
 }
 
-// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards. Like
-// the statement that it takes back, it is bounded by memory and not by the limits of a transaction.
+// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards. Like the
+// statement that it reverts, it is bounded by memory and not by the limits of a transaction.
 func (r *run) commitUndo(ctx context.Context, st *commit.Statement) (
 	commit.Outcome, *Result, error,
 ) {
@@ -97,20 +97,17 @@ func (r *run) endDryRun(ctx context.Context, emit Sink) error {
 	n := r.nested()
 	defer n.memory.Close()
 	n.st = &dialect.Statement{Kind: dialect.ShowChanges, Node: &ast.ShowChanges{Pending: true}}
-	var listed *result.Result
-	s, err := n.onState(ctx, func(s *reading.State) (err error) {
-		listed, err = n.plan(ctx, s)
-		return err
-	})
+	s, listed, err := n.planOnState(ctx)
 	if err != nil {
 		return err
 	}
 	s.Release()
-	r.session.End(nil) // before a slow client gets its answer
+	r.session.End(nil) // now, so that a slow client does not keep the transaction open
 	return emit(&Result{Columns: listed.Columns, Rows: listed.Rows})
 }
 
-// checkDryRunCall refuses a call whose changes would show a user what the procedure hides.
+// checkDryRunCall refuses a user's dry run of a procedure with its definer's rights, because the
+// list of changes would reveal rows that the user may not read.
 func (r *run) checkDryRunCall(p *procedure.Procedure) error {
 	if !r.req.DryRun || p.Invoker || r.id.Acting() == "" {
 		return nil

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -19,7 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// webhookCaller waits, pays and is audited for the calls of webhooks. No account can have its id.
+// webhookCaller is the identity under which the calls of webhooks are scheduled, charged and
+// audited. No account can have its id.
 var webhookCaller = session.Identity{Caller: "system", Role: ident.RoleService}
 
 var errDuplicateEvent = fault.New(fault.AlreadyApplied, "the event has already been handled")
@@ -49,9 +51,9 @@ func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remot
 func (r *run) callForWebhook(ctx context.Context, emit Sink, call *webhook.Call) error {
 	defer func(id session.Identity) { r.id = id }(r.id)
 	r.id = session.Identity{Caller: principal.Visitor, Role: ident.RoleDBA}
-	r.forwardable = false // it uses the shards of other nodes instead
+	r.forwardable = false // the call reads the shards of other nodes instead
 	args := []argument{{Value: call.Body}}
-	res, err := r.callAlone(ctx, procedure.Key(call.Namespace, call.Name), args)
+	res, err := r.callStandalone(ctx, procedure.Key(call.Namespace, call.Name), args)
 	if call.Duplicate = errors.Is(err, errDuplicateEvent); call.Duplicate {
 		res, err = new(Result), nil
 	}
@@ -94,4 +96,40 @@ func (c *invocation) recordEvent(ctx context.Context, s *reading.State) error {
 		return fault.New(fault.PreconditionFailed, "%s", fault.From(err).Message)
 	}
 	return nil
+}
+
+// signingIn returns the user for whom auth.on_sign_in is called, or "" for other calls.
+func (c *invocation) signingIn() ident.UserID {
+	if call, ok := c.caller.st.Node.(*webhook.Call); ok {
+		return call.SigningIn
+	}
+	return ""
+}
+
+// addJointWrites adds the new account of a sign-up to the call's transaction, so that it commits
+// together with the writes of auth.on_sign_in.
+func (c *invocation) addJointWrites(ctx context.Context) error {
+	call, ok := c.caller.st.Node.(*webhook.Call)
+	if !ok || call.Joint == nil {
+		return nil
+	}
+	joint := call.Joint
+	if joint.Included = len(c.tx.Pending().Writes()) > 0; !joint.Included {
+		return nil
+	}
+	writes, err := joint.Plan(ctx)
+	if joint.Err = err; err == nil {
+		c.tx.AddSystemWrites(writes)
+	}
+	return err
+}
+
+// checkNotSignInProcedure keeps users from calling auth.on_sign_in with somebody else's ids.
+func (r *run) checkNotSignInProcedure(p *procedure.Procedure) error {
+	if !strings.EqualFold(p.FullName(), r.x.Wiring.Accounts.OnSignIn) ||
+		r.id.Role != ident.RoleUser && r.id.As == "" {
+		return nil
+	}
+	return fault.New(fault.PermissionDenied, "procedure %s is auth.on_sign_in, which users can't "+
+		"call even with a grant; define another procedure for them", p.FullName())
 }

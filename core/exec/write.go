@@ -5,19 +5,32 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// tries is how often a statement is planned again where no single row is the reason. Attempts
-// that a change of the schema has overtaken don't count, since they are no race that it can win.
-const tries = 8
+// maxReplans bounds the retries of a write that had no other writer to wait for. Retries after such
+// a wait, or after a schema change, are bounded only by the statement's timeout.
+const maxReplans = 8
+
+// These outcomes of tryWrite and tryCall ask for another attempt. Both guarantee that the attempt
+// has written nothing, and neither reaches a client.
+var (
+	// errReplan means that another writer or a lock was in the way, or that an assumption was wrong.
+	errReplan = errors.New("exec: the write must be planned again")
+	// errSchemaChanged means that a schema change got ahead of the attempt. It does not count
+	// against maxReplans, because the statement has not lost a race against another writer.
+	errSchemaChanged = errors.New("exec: the schema changed while the write was planned")
+)
 
 func (r *run) write(ctx context.Context, emit Sink) error {
 	return r.explainFiles(r.writeRows(ctx, emit))
@@ -25,12 +38,12 @@ func (r *run) write(ctx context.Context, emit Sink) error {
 
 func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	if r.req.Bind {
-		if err := r.mayBind(); err != nil {
+		if err := r.checkBindable(); err != nil {
 			return err
 		}
 	}
 	if r.session.Tx != nil {
-		return r.writeInside(ctx, emit)
+		return r.writeInTransaction(ctx, emit)
 	}
 	request, err := r.request()
 	if err != nil {
@@ -53,13 +66,13 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	return emit(res)
 }
 
-// mayBind checks whether the statement is one whose rows can be bound.
-func (r *run) mayBind() error {
+// checkBindable returns an error unless the statement's rows can be bound to its session.
+func (r *run) checkBindable() error {
 	switch {
 	case r.req.Session == nil:
 		return fault.New(fault.InvalidParameter,
 			"bind requires a WebSocket connection; send the statement over the WebSocket")
-	case !r.x.row(r.st).inserts:
+	case !r.x.infoOf(r.st).inserts:
 		return fault.New(fault.InvalidParameter,
 			"bind can only be used with INSERT and REPLACE, not with %s",
 			r.st.Kind)
@@ -69,8 +82,14 @@ func (r *run) mayBind() error {
 	return nil
 }
 
-// writeInTurn tries until the statement is done, or its time over. Where others write
-// the same rows it does so in its turn.
+// writeInTurn runs a write outside a transaction. It calls tryWrite until that
+// returns something other than errReplan or errSchemaChanged. Between attempts it
+// queues behind the writers of the same rows (see commit.Turn), so that it can't
+// lose to them forever. maxReplans and the statement's timeout bound the retries.
+//
+// A retry is safe because it follows only an attempt that was not proposed, or that
+// the shard has rejected. An error that leaves the outcome unknown, such as a
+// timeout, is returned. core/route/write.go describes the whole path.
 func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result, error) {
 	turn := r.x.Commits.Turn()
 	defer turn.End()
@@ -78,35 +97,37 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 	defer wait.End()
 	r.guess = r.initialGuess()
 	defer func() { r.guess = noGuess }()
-	for left := tries; left >= 0; {
-		r.overtaken = false
+	for left := maxReplans; left >= 0; {
 		res, err := r.tryWrite(ctx, request, turn, wait)
-		if res == nil && r.guess == guessing {
+		if err != nil && r.guess == guessing {
 			r.guess = guessFailed
 			if mayComeFromOldRows(err) {
 				continue
 			}
 		}
-		if res != nil || err != nil {
+		schemaChanged := errors.Is(err, errSchemaChanged)
+		if !schemaChanged && !errors.Is(err, errReplan) {
 			return res, err
 		}
-		waited, err := awaitRivals(ctx, turn, wait)
+		waited, err := awaitOtherWriters(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
-		if waited && r.req.Beside != nil { // what goes beside would be as outdated again
-			break
+		if waited && r.req.Beside != nil { // the caller's extra writes are outdated, so it must retry
+			return nil, fault.New(fault.TransactionConflict,
+				"the statement conflicted with a concurrent write; run it again")
 		}
-		if !waited && !r.overtaken {
+		if !waited && !schemaChanged {
 			left--
 		}
 	}
-	return nil, fault.New(fault.TransactionConflict,
-		"the statement conflicted with concurrent writes %d times in a row; run it again", tries+1)
+	return nil, fault.New(fault.TransactionConflict, "the statement conflicted with concurrent "+
+		"writes %d times in a row; run it again", maxReplans+1)
 }
 
-// tryWrite plans the statement on the present state and proposes it. Without a result it is to
-// be tried again: others were faster, or what its plan assumed was not so.
+// tryWrite makes one attempt: it plans the statement on the current state and proposes the writes.
+// If the request has already been committed, it returns the recorded result. It returns errReplan
+// or errSchemaChanged if another attempt is needed.
 func (r *run) tryWrite(
 	ctx context.Context, request *commit.Request, turn *commit.Turn, wait *transaction.CommitWait,
 ) (*Result, error) {
@@ -141,7 +162,7 @@ func (r *run) tryWrite(
 	}
 	defer s.Release()
 	if first != nil {
-		return r.replyAgain(first)
+		return r.replyFromEarlier(first)
 	}
 	defer planned.Rows.Close()
 	if r.writesTemporary(planned) {
@@ -151,7 +172,7 @@ func (r *run) tryWrite(
 		return nil, err
 	}
 	if r.req.Beside == nil && !wait.Enter(planned.Writes) {
-		return nil, nil
+		return nil, errReplan
 	}
 	defer wait.Leave()
 	if err := r.locks.Acquire(s, planned.Writes); err != nil {
@@ -167,14 +188,14 @@ func (r *run) tryWrite(
 	}
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
-		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.own, RecordsInsertID: r.setsInsertID(),
-		Writer: r.writer(), Payer: r.payer(), Origin: origin,
+		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.ownReads,
+		Writer: r.writer(), Payer: r.payer(), Origin: origin, RecordsInsertID: r.setsInsertID(),
 	}
 	if r.req.Bind {
 		r.session.Bound.ChargeTo(r.session.Retained(r.id))
 		st.Before = r.session.Bound.Bind
 	}
-	st.Stores = r.req.Depth == commit.AliasDepth // an alias also replaces the author of a file
+	st.Stores = r.req.Depth == commit.AliasDepth // erasing a user also rewrites the authors of files
 	if r.req.Beside != nil {
 		st.Stores, st.Beside = true, *r.req.Beside
 	}
@@ -188,7 +209,7 @@ func (r *run) tryWrite(
 			return nil, err
 		}
 	}
-	fair.Pause(ctx) // waiting for the log is not running time
+	fair.Pause(ctx) // the wait for the log does not count as the user's CPU time
 	var outcome commit.Outcome
 	var answer commit.Answer
 	var undone *Result
@@ -207,19 +228,31 @@ func (r *run) tryWrite(
 	case outcome == commit.Repeated:
 		return r.reply(answer), nil
 	case outcome == commit.Outdated:
-		err := r.awaitSchema(ctx)
-		for w := range planned.Writes.All() {
-			r.overtaken = r.overtaken || r.x.changed(w.Table) != "" ||
-				w.Keys != nil && w.Table.Former != 0 // see command.Reference
-		}
-		return nil, cmp.Or(err, ctx.Err())
+		return nil, r.outdatedOutcome(ctx, planned.Writes)
 	case outcome == commit.Misjudged:
-		r.assumed = true
+		r.mustVerify = true
 	}
-	return nil, nil
+	return nil, errReplan
 }
 
-// keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
+// outdatedOutcome waits for the current schema after a shard has rejected writes as outdated, and
+// returns the attempt's outcome: errSchemaChanged, errReplan or the error of the wait.
+func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
+	changed, err := r.awaitSchema(ctx)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	for w := range writes.All() {
+		changed = changed || r.x.tableChange(w.Table) != "" ||
+			w.Keys != nil && w.Table.Former != 0 // keys in a rewritten table; see command.Reference
+	}
+	if changed {
+		return errSchemaChanged
+	}
+	return errReplan
+}
+
+// keepInserted saves a completed write's counts, and its id for a later LAST_INSERT_ID().
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
 	if r.setsInsertID() {
@@ -227,14 +260,14 @@ func (r *run) keepInserted(planned *result.Result) {
 	}
 }
 
-// setsInsertID reports whether the statement is an INSERT that a later one may ask about.
+// setsInsertID reports whether the statement is an INSERT after which another statement could call
+// LAST_INSERT_ID().
 func (r *run) setsInsertID() bool {
 	return r.st.Kind == dialect.Insert &&
 		(r.req.Session != nil || r.req.Progress != nil || len(r.rest()) > 0)
 }
 
-// reply returns the result of a write that is done: what it changed, and the rows of its
-// RETURNING clause.
+// reply returns the result of a completed write: its row count and its RETURNING rows.
 func (r *run) reply(a commit.Answer) *Result {
 	noun := "rows"
 	if a.Affected == 1 {
@@ -242,7 +275,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	}
 	res := &Result{
 		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(), Warnings: a.Warnings,
-		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
+		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.infoOf(r.st).verb,
 	}
 	if _, sums := a.EarlierFiles(); len(sums) > 0 {
 		r.earlierFiles = new(a)
@@ -257,11 +290,25 @@ func (r *run) reply(a commit.Answer) *Result {
 	return res
 }
 
-// replyAgain returns the result of an earlier copy of the request.
-func (r *run) replyAgain(first *commit.Earlier) (*Result, error) {
+// replyFromEarlier returns the result of an earlier copy of the request.
+func (r *run) replyFromEarlier(first *commit.Earlier) (*Result, error) {
 	a, err := first.Answer()
 	if err != nil {
 		return nil, err
 	}
 	return r.reply(a), nil
+}
+
+// pausePoll is how often a write checks whether a table's rewrite still pauses writes.
+const pausePoll = 2 * time.Millisecond
+
+// awaitSchema is called after a shard has refused a write as outdated. It returns when the
+// catalogue is current and no rewrite pauses writes, and reports whether one did. The paused table
+// need not be one that the statement writes: it may be the parent of a foreign key.
+func (r *run) awaitSchema(ctx context.Context) (wasPaused bool, err error) {
+	err = r.x.Reader.CatchUp(ctx)
+	for err == nil && r.x.Reader.Catalog.Snapshot().WritesPaused() {
+		wasPaused, err = true, retry.Sleep(ctx, pausePoll)
+	}
+	return wasPaused, err
 }

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -16,23 +17,23 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
 func nodeOf(id uint64) ident.NodeID { return replica.ReplicaID(id).Node() }
 
-// Elections and heartbeats, in units of Options.RTT.
+// The election timeout and the heartbeat interval, in units of Options.RTT.
 const (
 	electionRTT  = 8
 	heartbeatRTT = 2
 )
 
-// unapplied bounds the bytes of a group's log that wait in memory to be applied. When
-// it is full, proposals are refused for now.
-const unapplied = 64 << 20
+// maxUnappliedBytes bounds the entries of a group that wait in memory to be
+// applied. Above it, dragonboat temporarily refuses proposals.
+const maxUnappliedBytes = 64 << 20
 
-// startGroups starts the replicas that were here before, and those of
-// Options.Groups that are new.
+// startGroups restarts the node's replicas, and founds the missing ones of Options.Groups.
 func (r *Log) startGroups(ctx context.Context) error {
 	if err := r.addGroups(r.machine.LastShard()); err != nil {
 		return err
@@ -57,15 +58,15 @@ func (r *Log) startGroups(ctx context.Context) error {
 		if known[s] {
 			continue
 		}
-		left, err := r.hasLeft(s)
+		left, err := r.hasFlag(shardKey(keyLeft, s))
 		switch {
 		case err != nil:
 		case left:
-			err = r.leave(s) // the node may have been stopped before
+			err = r.dropShardData(s) // a crash may have interrupted StopGroup
 		default:
 			err = r.startNew(s, members)
 		}
-		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) { // by a release without keyLeft
+		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) { // removed before keyLeft existed
 			return err
 		}
 	}
@@ -77,8 +78,8 @@ func (r *Log) startGroups(ctx context.Context) error {
 	return nil
 }
 
-// start starts a replica, with the members of a group that is new, and returns once
-// what the store has of it can be read.
+// start starts replica id of a shard, and returns once the shard is readable. Pass members
+// to found a new group, join to enter an existing one, and neither to restart a replica.
 func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join bool) error {
 	g := r.group(s)
 	if g == nil {
@@ -92,11 +93,11 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 			first[uint64(replica.FirstReplica(n))] = addr
 		}
 	}
-	nonVoting, err := r.isNonVoting(s, id)
+	nonVoting, err := r.hasFlag(nonVotingKey(s, id))
 	if err != nil {
 		return err
 	}
-	if err := r.isReadable(g); err != nil {
+	if err := r.checkAppliedIndex(g); err != nil {
 		return err
 	}
 	g.leases.start(uint64(id), !join && len(members) == 0)
@@ -104,7 +105,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		select {
-		case <-r.stalled: // it never gets ready: have the library give up
+		case <-r.stalled: // the node has failed, so the replica would never become ready
 			untilStopped(func() error { return r.host.StopReplica(raftShard(s), uint64(id)) }, ready)
 		case <-ready:
 		}
@@ -117,8 +118,9 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if f := r.failed.Load(); f != nil {
 		return f
 	}
-	// A node that lags may ask for a replica that it has already removed. The library refuses, but
-	// has recorded it again by then, and would list it at every later start.
+	// A node that lags may try to start a replica that it has already removed.
+	// dragonboat refuses, but has recorded the replica again by then, and would
+	// list it at every later start.
 	if errors.Is(err, dragonboat.ErrReplicaRemoved) {
 		if err := r.host.RemoveData(raftShard(s), uint64(id)); err != nil {
 			return fault.Wrap(fault.Internal, err, "forget the removed replica of shard %d", s)
@@ -127,7 +129,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "start the replica of shard %d", s)
 	}
-	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // else it was removed meanwhile
+	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // fails if removed meanwhile
 		g.durable.Store(&replicaLog{log, uint64(id)})
 	}
 	g.heldMu.Lock()
@@ -137,9 +139,9 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	return nil
 }
 
-// untilStopped stops a replica that is being started. The library refuses to while it has not
-// come to the replica yet, and would then wait for it for ever, so it is asked until it did or
-// the start is over.
+// untilStopped calls stop until it succeeds or ready is closed. It aborts the start
+// of a replica: dragonboat refuses to stop one that it has not registered yet, and
+// would then wait for ever for it to become ready.
 func untilStopped(stop func() error, ready <-chan struct{}) {
 	tick := time.NewTicker(retryPause)
 	defer tick.Stop()
@@ -152,8 +154,9 @@ func untilStopped(stop func() error, ready <-chan struct{}) {
 	}
 }
 
-// isReadable tells what is wrong with the state machine before the library opens it.
-func (r *Log) isReadable(g *group) error {
+// checkAppliedIndex returns an error if the shard's applied index can't be read.
+// The same error from stateMachine.Open would crash the process.
+func (r *Log) checkAppliedIndex(g *group) error {
 	v := r.db.View()
 	defer v.Release()
 	_, _, err := appliedIndex(v, g.part)
@@ -164,14 +167,14 @@ func groupConfig(s ident.ShardID, id replica.ReplicaID, nonVoting bool) config.C
 	return config.Config{
 		ReplicaID: uint64(id), ShardID: raftShard(s), IsNonVoting: nonVoting,
 		CheckQuorum: true, PreVote: true, ElectionRTT: electionRTT, HeartbeatRTT: heartbeatRTT,
-		MaxInMemLogSize: unapplied, WaitReady: true,
+		MaxInMemLogSize: maxUnappliedBytes, WaitReady: true,
 		DisableAutoCompactions: true, // see compact.go
 	}
 }
 
-// startNew starts the replica of a new group. What the store has of the shard from a
-// time without a cluster is where the group begins, so it has this member only, and
-// the others are added later.
+// startNew starts this node's replica of a new group. If the shard has data from a
+// standalone server, that becomes the group's initial state. This node must then be
+// the only member; the others are added later.
 func (r *Log) startNew(s ident.ShardID, members Members) error {
 	g := r.group(s)
 	if g == nil || members[r.opts.Node] == "" {
@@ -190,9 +193,7 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 				"this node already has data for shard %d; start a cluster with only this node, "+
 					"then join the other nodes to it", s)
 		}
-		var b store.Batch
-		b.Put(r.node, shardKey(keyInherited, s), nil)
-		if err := r.db.Commit(&b, true); err != nil {
+		if err := r.setFlag(shardKey(keyInherited, s)); err != nil {
 			return err
 		}
 	}
@@ -200,11 +201,11 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 	return r.start(s, replica.FirstReplica(r.opts.Node), members, false)
 }
 
-// Keys of the node's partition for one shard. See docs/format/shard.md.
+// Prefixes of keys in the node's partition, with empty values. See docs/format/shard.md.
 const (
-	keyInherited = "inherited" // shard -> nothing: the log does not have all from its begin
-	keyNonVoting = "nonvoting" // shard, replica -> nothing: it was started without a vote
-	keyLeft      = "left"      // shard -> nothing: the node founded its group and has left it since
+	keyInherited = "inherited" // + shard: it has data that predates its log; see finishInherited
+	keyNonVoting = "nonvoting" // + shard, replica: the replica was started without a vote
+	keyLeft      = "left"      // + shard: the node has left the group, and must not found it again
 )
 
 func shardKey(key string, s ident.ShardID) []byte {
@@ -215,26 +216,32 @@ func nonVotingKey(s ident.ShardID, id replica.ReplicaID) []byte {
 	return binary.BigEndian.AppendUint64(shardKey(keyNonVoting, s), uint64(id))
 }
 
-func (r *Log) isNonVoting(s ident.ShardID, id replica.ReplicaID) (bool, error) {
+// hasFlag reports whether the node's partition has key.
+func (r *Log) hasFlag(key []byte) (bool, error) {
 	v := r.db.View()
 	defer v.Release()
-	_, found, err := v.Get(r.node, nonVotingKey(s, id))
+	_, found, err := v.Get(r.node, key)
 	return found, err
 }
 
-func (r *Log) hasLeft(s ident.ShardID) (bool, error) {
-	v := r.db.View()
-	defer v.Release()
-	_, found, err := v.Get(r.node, shardKey(keyLeft, s))
-	return found, err
+// setFlag durably adds key, without a value, to the node's partition.
+func (r *Log) setFlag(key []byte) error {
+	var b store.Batch
+	b.Put(r.node, key, nil)
+	return r.db.Commit(&b, true)
 }
 
-// finishInherited cuts the log of a group that began with data, so that a replica that
-// is added has to begin with a snapshot.
+// clearFlag durably deletes key from the node's partition.
+func (r *Log) clearFlag(key []byte) error {
+	var b store.Batch
+	b.Delete(r.node, key)
+	return r.db.Commit(&b, true)
+}
+
+// finishInherited truncates the log of a group that was founded on existing data.
+// The log lacks that data, so a new replica must be made to start from a snapshot.
 func (r *Log) finishInherited(ctx context.Context, g *group) error {
-	v := r.db.View()
-	_, inherited, err := v.Get(r.node, shardKey(keyInherited, g.shard))
-	v.Release()
+	inherited, err := r.hasFlag(shardKey(keyInherited, g.shard))
 	if err != nil || !inherited {
 		return err
 	}
@@ -243,19 +250,17 @@ func (r *Log) finishInherited(ctx context.Context, g *group) error {
 	for begun := false; !begun; {
 		out, err := r.Propose(ctx, &command.Command{Shard: g.shard, Clock: r.clock.Now()})
 		if err != nil && !fault.Is(err, fault.NoQuorum) || ctx.Err() != nil {
-			return err
+			return cmp.Or(err, ctx.Err())
 		}
 		begun = err == nil && out.Err == nil
 	}
 	if err := g.cutAll(ctx); err != nil {
 		return err
 	}
-	var b store.Batch
-	b.Delete(r.node, shardKey(keyInherited, g.shard))
-	return r.db.Commit(&b, true)
+	return r.clearFlag(shardKey(keyInherited, g.shard))
 }
 
-// cutAll takes a snapshot and returns once the log has nothing from before.
+// cutAll takes a snapshot, and waits until the entries before it are truncated.
 func (g *group) cutAll(ctx context.Context) error {
 	_, err := g.r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
 		OverrideCompactionOverhead: true,
@@ -267,22 +272,16 @@ func (g *group) cutAll(ctx context.Context) error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
 	}
-	tick := time.NewTicker(retryPause)
-	defer tick.Stop()
-	for {
-		if first, _ := log.GetRange(); first > 1 {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fault.Wrap(fault.Internal, ctx.Err(), "truncate the log of shard %d", g.shard)
+	for first, _ := log.GetRange(); first <= 1; first, _ = log.GetRange() {
+		if err := retry.Sleep(ctx, retryPause); err != nil {
+			return fault.Wrap(fault.Internal, err, "truncate the log of shard %d", g.shard)
 		}
 	}
+	return nil
 }
 
-// handOver gives the groups that this node leads to others, so that they need not find
-// out that it is gone. It is not waited for long.
+// handOver asks other nodes to take over the groups that this node leads, so that a
+// shutdown does not cost an election timeout. It waits only briefly for the transfers.
 func (r *Log) handOver() {
 	r.retireLeases()
 	asked := false
@@ -290,21 +289,18 @@ func (r *Log) handOver() {
 		if leader, _ := r.Leader(g.shard); leader != r.opts.Node || !g.held.Load() {
 			continue
 		}
-		for id := range g.members() {
-			if id.Node() != r.opts.Node {
-				// When it is refused, the group elects another leader by itself.
-				_ = r.host.RequestLeaderTransfer(raftShard(g.shard), uint64(id))
+		for id := range g.info().Replicas {
+			if nodeOf(id) != r.opts.Node {
+				// If the transfer fails, the group elects a new leader anyway.
+				_ = r.host.RequestLeaderTransfer(raftShard(g.shard), id)
 				asked = true
 				break
 			}
 		}
 	}
-	if !asked {
-		return
+	if asked {
+		time.Sleep(3 * r.opts.RTT)
 	}
-	end := time.NewTimer(3 * r.opts.RTT)
-	defer end.Stop()
-	<-end.C
 }
 
 // retireLeases waits until no group depends on this node for a lease.
@@ -315,22 +311,11 @@ func (r *Log) retireLeases() {
 			longest = max(longest, g.leases.retire())
 		}
 	}
-	end := time.NewTimer(longest)
-	defer end.Stop()
-	<-end.C
+	time.Sleep(longest)
 }
 
-// members returns the voting members of a group as this node knows them, with their
-// addresses.
-func (g *group) members() map[replica.ReplicaID]string {
-	all := make(map[replica.ReplicaID]string)
-	for id, addr := range g.info().Replicas {
-		all[replica.ReplicaID(id)] = addr
-	}
-	return all
-}
-
-// info returns the library's description of this node's replica, which is empty if it has none.
+// info returns dragonboat's description of this node's replica, or zero if there is
+// none. Its Replicas are the voting members, and may be stale.
 func (g *group) info() dragonboat.ShardInfo {
 	host := g.r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 	for _, s := range host.ShardInfoList {

@@ -80,11 +80,12 @@ type waited struct {
 	barriersBefore uint64          // Reader.firstBarriers before the view was taken
 }
 
-// plannings bounds how often a statement is planned because something was
-// missing: each names a table more, or has found a newer catalogue.
-const plannings = 16
+// maxPlannings bounds the attempts of Read. Each further one waits for more shards,
+// or has a newer catalogue.
+const maxPlannings = 16
 
-// ErrAgain has Read plan a statement again.
+// ErrAgain ends a plan whose state is insufficient, so that Read tries again. Read
+// itself returns it after maxPlannings attempts.
 var ErrAgain = fault.New(fault.TransactionConflict,
 	"the statement's tables changed repeatedly while it was running; run it again")
 
@@ -165,8 +166,8 @@ func (s *State) Parse() error {
 	return nil
 }
 
-// Renew takes the catalogue as it is now, after a table that was planned with has gone.
-// Where there are other nodes Read does so, and it reports false.
+// Renew gives s the current catalogue, after a table was dropped during planning.
+// In a cluster it does nothing and reports false, because Read then plans again.
 func (s *State) Renew() (renewed bool, err error) {
 	if s.waited != nil {
 		return false, nil
@@ -178,9 +179,16 @@ func (s *State) Renew() (renewed bool, err error) {
 	return true, nil
 }
 
-// Read has plan read a state that has all that was answered before, by whatever node, and
-// returns it. In a cluster plan may be called several times: what it has done before counts
-// for nothing.
+// Read calls plan with a state that includes every write that any node has
+// acknowledged, and returns that state. The caller must release it.
+//
+// Read retries only plan, when the state turns out to be insufficient: a shard has
+// had no barrier, a transaction across shards is undecided, the catalogue is
+// outdated, or a split or a rewrite has moved the rows; see planOutcome. It gives
+// up with ErrAgain after maxPlannings attempts, and ctx bounds each wait.
+//
+// That is safe because plan proposes nothing. It must discard the results of its
+// earlier calls. core/route/write.go describes the retries around this one.
 func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) error) (
 	*State, error,
 ) {
@@ -188,8 +196,8 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		return r.readAlone(st.Frozen, plan)
 	}
 	w := &waited{st: *st, blind: st.Inserts, shards: r.needed(st)}
-	for attempt := range plannings {
-		w.scope.All = attempt >= plannings/2 // or each view might block another of many owners
+	for attempt := range maxPlannings {
+		w.scope.All = attempt >= maxPlannings/2 // or each view might block another of many owners
 		s := &State{reader: r, waited: w}
 		err := s.begin(ctx)
 		if store.IsMoved(err) { // a shard is ahead of this node's layout, or behind it
@@ -201,17 +209,21 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		if err != nil {
 			return nil, err
 		}
-		err = plan(s)
-		again, err := s.judge(ctx, err)
-		if !again && err == nil {
+		outcome, err := s.evaluatePlan(ctx, plan(s))
+		if outcome == planAccepted {
 			if w.parsed {
 				r.noteNeed(st, w.shards, w.refuted)
 			}
 			return s, nil
 		}
 		s.Release()
-		if !again {
+		switch outcome {
+		case planFailed:
 			return nil, err
+		case needsCatalog:
+			if err := r.CatchUp(ctx); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return nil, ErrAgain
@@ -277,34 +289,48 @@ func (s *State) begin(ctx context.Context) error {
 	return nil
 }
 
-// judge says whether the statement is to be planned again, after a plan that
-// ended with err.
-func (s *State) judge(ctx context.Context, err error) (again bool, _ error) {
+// planOutcome is what Read does after one call of its plan function.
+type planOutcome uint8
+
+const (
+	planAccepted planOutcome = iota // return the state
+	planFailed                      // return the error
+	needsNewView                    // plan again, after waiting for more shards or transactions
+	needsCatalog                    // plan again with the current catalogue
+)
+
+// evaluatePlan returns the outcome of a plan that ended with err, and adds the shards that the next
+// plan must wait for. The error is nil except with planFailed.
+func (s *State) evaluatePlan(ctx context.Context, err error) (planOutcome, error) {
 	r, w := s.reader, s.waited
 	switch {
 	case w.blocked && w.st.Frozen != nil:
-		return false, errBlocked
+		return planFailed, errBlocked
 	case len(w.missing) > 0 && w.st.Frozen != nil && w.validated &&
 		!slices.ContainsFunc(w.missing, func(id ident.ShardID) bool { return !r.CanReach(id) }):
-		err := r.widen(ctx, w.st.Frozen, w.missing)
-		return err == nil, err
+		if err := r.widen(ctx, w.st.Frozen, w.missing); err != nil {
+			return planFailed, err
+		}
+		return needsNewView, nil
 	case len(w.missing) > 0 && w.st.Frozen != nil:
-		return false, r.absent(w.st.Frozen, w.missing[0])
+		return planFailed, r.absent(w.st.Frozen, w.missing[0])
 	case len(w.missing) > 0, w.blocked:
 		w.shards = append(w.shards, w.missing...)
-		return true, nil
+		return needsNewView, nil
 	case w.old:
-		return true, r.CatchUp(ctx)
-	case err == nil, migrationlock.Refused(err):
-		return false, err
-	case len(w.skipped) > 0:
+		return needsCatalog, nil
+	case err == nil:
+		return planAccepted, nil
+	case migrationlock.Refused(err):
+		return planFailed, err
+	case len(w.skipped) > 0: // the error may come from outdated rows
 		w.blind, w.refuted = false, w.skipped
 		w.shards = append(w.shards, w.skipped...)
-		return true, nil
+		return needsNewView, nil
 	case w.st.Frozen != nil && remoteshard.IsLost(s.View):
-		return false, err
-	case fault.Is(err, fault.TransactionConflict): // a table went while it was planned
-		return true, r.CatchUp(ctx)
+		return planFailed, err
+	case fault.Is(err, fault.TransactionConflict): // a table was dropped during planning
+		return needsCatalog, nil
 	}
-	return false, err
+	return planFailed, err
 }

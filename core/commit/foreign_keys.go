@@ -1,0 +1,54 @@
+package commit
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// keyWrites returns the foreign key conditions and the AUTO_INCREMENT counter
+// updates for the writes that belong to a shard.
+func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []command.Write {
+	var conditions constraints.Conditions
+	for i := range writes {
+		one := &writes[i]
+		if one.Keys != nil && one.Table.ShardIn(w.DB.Layout(), one.User) == shard {
+			conditions.Add(one.Table, one.User, one.Keys)
+		}
+	}
+	return conditions.Writes()
+}
+
+// checkSameKeys fails if a transaction writes a row again after its table, which has
+// foreign keys, was altered. The first write may have missed a new key; see checkSameRules.
+func (w *Writer) checkSameKeys(tx *Transaction, st *Statement) error {
+	cat := w.Catalog.Snapshot()
+	for one := range st.Planned.Writes.All() {
+		if cat.Links(one.Table.ID) == nil {
+			continue
+		}
+		first := tx.set.Lookup(one.Table.ID, one.User, one.PK)
+		if first != nil && first.Table.Version != one.Table.Version {
+			return fault.New(fault.TransactionConflict, "table %s or its foreign keys were changed "+
+				"after the transaction wrote to it; roll back and run it again", one.Table.FullName())
+		}
+	}
+	return nil
+}
+
+// queuedParentsLocked appends to rows the parent rows that w refers to and that have a queue.
+// Without waiting there, a stream of new child rows could starve the deletion of their parent.
+func (t *rowQueues) queuedParentsLocked(rows []rowID, w *writeset.Write) []rowID {
+	if w.Keys == nil {
+		return rows
+	}
+	for _, r := range w.Keys.References {
+		parent := rowID{r.Link.Parent.ID, w.User, string(r.Key)}
+		if _, ok := t.queues[parent]; ok {
+			rows = append(rows, parent)
+		}
+	}
+	return rows
+}
