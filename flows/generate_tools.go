@@ -156,7 +156,7 @@ func toolResult(ctx context.Context, res *exec.Result) (string, error) {
 	if res.Rows == nil || len(res.Columns) == 0 {
 		return fmt.Sprintf(`{"affected":%d}`, res.Affected), nil
 	}
-	text, incomplete := []byte("["), lostRows(res)
+	text, incomplete := []byte("["), res.RowsDropped
 	for {
 		row, err := res.Rows.Next(ctx)
 		if errors.Is(err, io.EOF) {

@@ -334,7 +334,7 @@ func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) 
 			}
 		}
 	}
-	if len(first) == 0 && lostRows(res) {
+	if len(first) == 0 && res.RowsDropped {
 		for _, name := range names {
 			first[name] = flowrun.DroppedCell(lostRowsReason)
 		}
@@ -344,12 +344,6 @@ func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) 
 
 const lostRowsReason = "a write was repeated after a crash or an error, and its RETURNING rows " +
 	"were over the 64 KiB that are saved with it; read large values with SELECT"
-
-// lostRows reports whether res answers a repeated write whose RETURNING rows were not all saved.
-// Only the message says so, since it is all that nodes of release 0.2 pass on.
-func lostRows(res *exec.Result) bool {
-	return strings.Contains(res.Message, "RETURNING rows were too large")
-}
 
 // sql runs a statement and returns its first row as firstOf does, or nil for a statement that never
 // returns rows. The shard stores the request id with the effect, so a repeat gets the same answer.

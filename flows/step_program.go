@@ -141,7 +141,7 @@ func Query[Row any](ctx context.Context, r *Run, name, sql string, params ...any
 		}
 		all := []json.RawMessage{}
 		err := r.execute(ctx, name, sql, params, func(res *exec.Result) error {
-			if lostRows(res) {
+			if res.RowsDropped {
 				return errStuck(lostRowsReason)
 			}
 			whole, err := res.Whole(ctx)

@@ -118,6 +118,8 @@ type Result struct {
 	// Unchanged is how many rows an UPDATE matched that already had the new values. It is only set
 	// in a MySQL session, where Affected includes these rows only with MySQLOptions.FoundRows.
 	Unchanged int64
+	// RowsDropped is set if a repeated write lacks RETURNING rows, which were too large to be saved.
+	RowsDropped bool
 }
 
 // Sink receives the results of a request in order. If it returns an error, the request ends.

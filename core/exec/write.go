@@ -284,6 +284,7 @@ func (r *run) reply(a commit.Answer) *Result {
 		r.session.SetInsertID(id)
 	}
 	if a.Dropped {
+		res.RowsDropped = true
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"
 	}
 	r.countLikeMySQL(res)

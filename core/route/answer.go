@@ -59,6 +59,8 @@ type head struct {
 	InsertID  uint64            `json:"insert_id,omitempty"`
 	Generated bool              `json:"generated,omitempty"`
 	Unchanged int64             `json:"unchanged,omitempty"`
+
+	RowsDropped bool `json:"rows_dropped,omitempty"`
 }
 
 // column is a result.Column.
@@ -80,6 +82,7 @@ func headOf(res *exec.Result) *head {
 		Kind: res.Kind.String(), Rows: res.Rows != nil, Affected: res.Affected, Message: res.Message,
 		AsUser: res.AsUser, Seq: res.Seq, Namespace: res.Namespace, Warnings: res.Warnings,
 		InsertID: res.InsertID, Generated: res.Generated, Unchanged: res.Unchanged,
+		RowsDropped: res.RowsDropped,
 	}
 	if len(res.Columns) > 0 {
 		h.Columns = columnsOf(res.Columns)
@@ -108,6 +111,7 @@ func (h *head) result() *exec.Result {
 		Kind: kinds()[h.Kind], Affected: h.Affected, Message: h.Message, AsUser: h.AsUser,
 		Seq: h.Seq, Namespace: h.Namespace, Warnings: h.Warnings,
 		InsertID: h.InsertID, Generated: h.Generated, Unchanged: h.Unchanged,
+		RowsDropped: h.RowsDropped || detail.LegacyRowsDropped(h.Message),
 	}
 	if len(h.Columns) > 0 {
 		res.Columns = resultColumns(h.Columns)

@@ -94,7 +94,7 @@ func (p *part) fields(c *fields.Codec) {
 }
 
 func (h *head) fields(c *fields.Codec) {
-	fields.Flags(c, &h.Rows, &h.Generated)
+	fields.Flags(c, &h.Rows, &h.Generated, &h.RowsDropped)
 	fields.String(c, &h.Kind)
 	fields.List(c, &h.Columns, columnFields)
 	fields.Int(c, &h.Affected)

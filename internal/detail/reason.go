@@ -77,3 +77,9 @@ func Decode(sent *wire.Error) *fault.Error {
 	}
 	return e
 }
+
+// LegacyRowsDropped reports whether the message of a result says that RETURNING
+// rows are missing. Nodes before release 0.6 send no flag for that.
+func LegacyRowsDropped(message string) bool {
+	return strings.Contains(message, "RETURNING rows were too large")
+}

@@ -82,6 +82,8 @@ type Result struct {
 	InsertID  uint64
 	Generated bool
 	Unchanged int64
+
+	RowsDropped bool
 }
 
 // Sink takes the results of a request in order. An error of its own ends the request.
