@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 )
 
-// At limits.connections, an idle WebSocket makes room for another account's first one.
+// At limits.connections, an idle WebSocket is closed to admit another account's first.
 var _ connlimit.Socket = (*conn)(nil)
 
 // holdsState reports whether the end of the connection would roll back a transaction or change
@@ -22,17 +22,15 @@ func (c *conn) markUsed() {
 }
 
 func (c *conn) idleLocked() bool {
-	return c.known && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
+	return c.loggedIn && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
 }
 
-// IdleSince implements connlimit.Socket.
 func (c *conn) IdleSince() (time.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.lastUsed, c.idleLocked()
 }
 
-// CloseIfIdle implements connlimit.Socket.
 func (c *conn) CloseIfIdle(reason error) bool {
 	frame := closeFrame(reason)
 	c.mu.Lock()
@@ -40,6 +38,6 @@ func (c *conn) CloseIfIdle(reason error) bool {
 	if !c.idleLocked() {
 		return false
 	}
-	c.sayFarewellLocked(frame) // there are no live queries to close
+	c.beginCloseLocked(frame) // there are no live queries to close
 	return true
 }

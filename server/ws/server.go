@@ -2,11 +2,15 @@ package ws
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/activity"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -31,22 +36,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
-// Engine runs statements and live queries. core/engine.Engine is one.
+// Engine runs statements and live queries. core/engine.Engine implements it.
 type Engine interface {
-	// Execute runs the statements of req and gives each result to sink.
+	// Execute runs the statements of req and passes each result to sink.
 	Execute(ctx context.Context, id session.Identity, req engine.Request, sink engine.Sink) error
-	// NewSession returns what keeps a transaction open between queries.
+	// NewSession returns a session, which keeps a transaction open between queries.
 	NewSession() *engine.Session
-	// Subscribe opens a live query.
+	// Subscribe opens a live query, which the caller polls and closes.
 	Subscribe(ctx context.Context, id session.Identity, sub engine.Subscription) (
 		*live.Subscription, error)
 }
 
-// Options configure a Server. Engine and Callers are required; 0 means the
-// default elsewhere.
+// Options configure a Server. Engine and Callers are required. A zero limit or
+// duration selects the default in its comment.
 type Options struct {
 	Engine  Engine
-	Topics  topics.Topics // nil for none
+	Topics  topics.Topics // serves subscriptions with CONSUME; nil disables them
 	Callers *caller.Resolver
 	Logger  *slog.Logger // nil discards
 	// Connections limits the sockets of each user; nil for no limit.
@@ -54,57 +59,53 @@ type Options struct {
 	// Scheduler makes users take turns at decoding large messages. It may be nil.
 	Scheduler *fair.Scheduler
 
-	// PublicClients has who logs in by headers be told as the clients of the public
-	// KalamDB expect it, unless an authenticate message asks for something else.
+	// PublicClients makes connections that log in during the upgrade use the dialect
+	// of the public KalamDB's clients, until an authenticate message changes it.
 	PublicClients bool
 
-	IncludeTook            bool           // answers to queries carry their time
-	MaxMessageBytes        int            // of a message from the client; 1 MiB
-	MaxResultBytes         int            // of the results of a query; 64 MiB
-	MaxOutboxBytes         int            // that wait for one connection; 4 MiB
-	Total                  *live.Budget   // of what waits for all; nil for no limit
-	Memory                 *memory.Budget // charged for large messages and answers; nil for none
-	SubscriptionsPerSocket int            // 1000
-	WriteTimeout           time.Duration  // without a byte taken; 10 s
-	PingInterval           time.Duration  // 30 s
-	AuthTimeout            time.Duration  // until the first credentials; 10 s
+	IncludeTook            bool           // query results include their duration
+	MaxMessageBytes        int            // per message from a client; 1 MiB
+	MaxResultBytes         int            // per query's results; 64 MiB
+	MaxOutboxBytes         int            // queued for one connection; 4 MiB
+	Total                  *live.Budget   // bytes queued for all connections; nil for no limit
+	Memory                 *memory.Budget // charged for large messages and results; may be nil
+	SubscriptionsPerSocket int            // limit on open subscriptions; 1000
+	WriteTimeout           time.Duration  // how long a write may make no progress; 10 s
+	PingInterval           time.Duration  // time between pings; 30 s
+	AuthTimeout            time.Duration  // time allowed for the first login; 10 s
 }
 
 func (o Options) withDefaults() Options {
-	number := func(p *int, def int) {
-		if *p <= 0 {
-			*p = def
-		}
-	}
-	number(&o.MaxMessageBytes, 1<<20)
-	number(&o.MaxResultBytes, 64<<20)
-	number(&o.MaxOutboxBytes, 4<<20)
-	number(&o.SubscriptionsPerSocket, 1000)
-	span := func(p *time.Duration, def time.Duration) {
-		if *p <= 0 {
-			*p = def
-		}
-	}
-	span(&o.WriteTimeout, 10*time.Second)
-	span(&o.PingInterval, 30*time.Second)
-	span(&o.AuthTimeout, 10*time.Second)
+	setDefault(&o.MaxMessageBytes, 1<<20)
+	setDefault(&o.MaxResultBytes, 64<<20)
+	setDefault(&o.MaxOutboxBytes, 4<<20)
+	setDefault(&o.SubscriptionsPerSocket, 1000)
+	setDefault(&o.WriteTimeout, 10*time.Second)
+	setDefault(&o.PingInterval, 30*time.Second)
+	setDefault(&o.AuthTimeout, 10*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return o
 }
 
+func setDefault[T int | time.Duration](p *T, def T) {
+	if *p <= 0 {
+		*p = def
+	}
+}
+
 // Server upgrades requests and serves the connections until Close. It is safe
 // for concurrent use.
 type Server struct {
 	opts    Options
-	ctx     context.Context // of everything that connections do
+	ctx     context.Context // parent of all connections' contexts
 	cancel  context.CancelFunc
 	numbers atomic.Int64
-	stopped chan struct{}  // closed by shut: ends the keeper
-	wg      sync.WaitGroup // the keeper and the readers
+	stopped chan struct{}  // closed by stopAccepting; ends the monitor
+	wg      sync.WaitGroup // the monitor and the readers
 	writers writeQueue
-	// retrying counts the connections that retry a statement of on_disconnect.
+	// retrying counts the connections that are running an on_disconnect statement.
 	retrying atomic.Int64
 
 	mu     sync.Mutex
@@ -112,25 +113,25 @@ type Server struct {
 	closed bool
 }
 
-// New returns a Server and starts its keeper. Close must be called. The end of
-// ctx cancels whatever connections do.
+// New returns a Server, which the caller must close. When ctx ends, the work of all
+// connections is cancelled.
 func New(ctx context.Context, opts Options) *Server {
 	s := &Server{opts: opts.withDefaults(), conns: make(map[*conn]struct{})}
 	s.stopped = make(chan struct{})
 	s.ctx, s.cancel = context.WithCancel(ctx)
-	s.wg.Go(s.keep)
+	s.wg.Go(s.monitor)
 	return s
 }
 
-// Close asks every client to connect again later and waits until the
-// connections have ended. When ctx ends first, those that are left are cut,
-// and their number is returned.
+// Close asks every client to reconnect later, and waits for the connections to end.
+// If ctx ends first, it aborts the rest and returns their number.
 func (s *Server) Close(ctx context.Context) (cut int) {
-	for _, c := range s.shut() {
+	s.stopAccepting()
+	for _, c := range s.listConns() {
 		c.close(fault.New(fault.ShuttingDown, "the server is shutting down; reconnect"))
 	}
 	drained := make(chan struct{})
-	go func() { // ends with the readers, which are waited for below
+	go func() { // Close waits for drained on both paths below
 		defer close(drained)
 		s.wg.Wait()
 		s.writers.wait()
@@ -138,40 +139,37 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	select {
 	case <-drained:
 	case <-ctx.Done():
-		cut = s.cutAll()
+		cut = s.abortAll()
 		<-drained
 	}
 	s.cancel()
 	return cut
 }
 
-// shut refuses further connections and stops the keeper.
-func (s *Server) shut() []*conn {
+// stopAccepting refuses new connections, and stops the monitor.
+func (s *Server) stopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
 		s.closed = true
 		close(s.stopped)
 	}
-	return s.listLocked()
 }
 
-func (s *Server) cutAll() int {
+func (s *Server) abortAll() int {
 	s.cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		c.cut()
+		c.abort()
 	}
 	return len(s.conns)
 }
 
-func (s *Server) listLocked() []*conn {
-	list := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		list = append(list, c)
-	}
-	return list
+func (s *Server) listConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*conn, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
 // Connections returns the number of open connections.
@@ -181,17 +179,34 @@ func (s *Server) Connections() int {
 	return len(s.conns)
 }
 
-// ServeHTTP upgrades the request. Credentials that stand in its headers are
-// checked first, so that a client that sent bad ones gets a plain answer;
-// those of the sub-protocol are answered on the socket, since browsers do not
-// show their pages why an upgrade was refused.
+// Sessions lists the connections that are logged in.
+func (s *Server) Sessions() (all []activity.Session) {
+	for _, c := range s.listConns() {
+		c.mu.Lock()
+		id, known := c.id, c.loggedIn && !c.revoked && !c.socketClosed
+		c.mu.Unlock()
+		if !known {
+			continue
+		}
+		all = append(all, activity.Session{
+			ID: strconv.FormatInt(c.number, 10), User: id.Caller, Role: id.Role,
+			Remote: caller.Address(c.peer), Since: c.opened, Last: time.Unix(0, c.lastRead.Load()),
+			Requests: c.requests.Load(), Expires: id.ExpiresAt,
+		})
+	}
+	return all
+}
+
+// ServeHTTP upgrades the request. Bad credentials in headers get an HTTP error. A
+// bad token in the subprotocol is reported on the socket instead, because browsers
+// don't show a page why an upgrade was refused.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	id, login, err := s.admit(r)
 	if err != nil {
 		s.refuse(w, r, err)
 		return
 	}
-	// The headers that are set by now name the request and its trace.
+	// The response headers already hold the request id and the trace.
 	up := ws.HTTPUpgrader{Timeout: s.opts.WriteTimeout, Protocol: isOurs, Header: w.Header()}
 	netConn, rw, shake, err := up.Upgrade(r, w)
 	if err != nil {
@@ -206,11 +221,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"peer", r.RemoteAddr, "error", err)
 	}
 	c := newConn(s, netConn, leftover(rw.Reader))
-	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // in use until it is closed
+	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // counts as in use until the socket closes
 	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
 	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
-	c.called = w.Header().Get(wire.HeaderRequestID)
+	c.upgradeID = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {
 		c.trace = given
 	} else {
@@ -222,16 +237,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		id, err = s.opts.Callers.Auth.Verify(r.Context(), token)
 	}
 	if login && s.opts.PublicClients {
-		c.dialect = plain
+		c.dialect = publicDialect
 	}
 	if login {
-		c.welcome(id, err)
+		c.finishLogin(id, err)
 	}
 	s.start(c)
 }
 
-// admit checks what can be checked before the upgrade. login is whether the
-// headers say who is asking.
+// admit runs the checks that precede the upgrade. login reports that the headers
+// had valid credentials, which belong to id.
 func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err error) {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return id, false, errUpgrade
@@ -256,7 +271,7 @@ func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err er
 	return id, err == nil, err
 }
 
-// cutOff is engine.Engine.CutOff, if the engine has that method.
+// cutOff returns an error if the engine reports that its node has lost the cluster.
 func (s *Server) cutOff() error {
 	if node, ok := s.opts.Engine.(interface{ CutOff() error }); ok {
 		return node.CutOff()
@@ -292,29 +307,21 @@ func offersToken(r *http.Request) bool {
 	return false
 }
 
-// leftover returns what the client sent right behind its request.
+// leftover returns the bytes that the client sent right after its upgrade request.
 func leftover(r *bufio.Reader) []byte {
-	n := r.Buffered()
-	if n == 0 {
-		return nil
-	}
-	b := make([]byte, n)
-	n, _ = r.Read(b) // reads the buffer only, which does not fail
-	return b[:n]
+	b, _ := r.Peek(r.Buffered()) // never fails for buffered bytes
+	return bytes.Clone(b)
 }
 
-// Revoke ends the connections of a user, and those that act for the user,
-// within a second: what they were told is void. They do nothing from now on.
+// Revoke rechecks the connections of u, and those that act for u. Any whose credentials
+// are no longer valid stop accepting requests, and close within a second.
 func (s *Server) Revoke(u ident.UserID) {
-	s.mu.Lock()
-	conns := s.listLocked()
-	s.mu.Unlock()
-	for _, c := range conns {
+	for _, c := range s.listConns() {
 		c.revoke(u)
 	}
 }
 
-// start serves c until it ends.
+// start registers c and starts its reader.
 func (s *Server) start(c *conn) {
 	s.mu.Lock()
 	if s.closed {
@@ -325,42 +332,22 @@ func (s *Server) start(c *conn) {
 	s.conns[c] = struct{}{}
 	s.wg.Go(c.serve)
 	s.mu.Unlock()
-	c.confirm()
+	c.recheckIdentity()
 }
 
-// forget takes a connection that has ended out of the list.
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
 }
 
-// newReader returns a small reader of what is left over and then of the
-// connection.
+// newReader returns a small buffered reader of leftover, followed by c.
 func newReader(c net.Conn, leftover []byte) *bufio.Reader {
 	if len(leftover) == 0 {
 		return bufio.NewReaderSize(c, readBuffer)
 	}
-	return bufio.NewReaderSize(&prefixed{leftover, c}, readBuffer)
+	return bufio.NewReaderSize(io.MultiReader(bytes.NewReader(leftover), c), readBuffer)
 }
 
-// readBuffer is what an idle connection keeps for reading, in bytes.
+// readBuffer is the size of the buffer that even an idle connection keeps, in bytes.
 const readBuffer = 256
-
-// prefixed reads a prefix and then the connection.
-type prefixed struct {
-	prefix []byte
-	net.Conn
-}
-
-// Read implements io.Reader.
-func (p *prefixed) Read(b []byte) (int, error) {
-	if len(p.prefix) == 0 {
-		return p.Conn.Read(b)
-	}
-	n := copy(b, p.prefix)
-	if p.prefix = p.prefix[n:]; len(p.prefix) == 0 {
-		p.prefix = nil
-	}
-	return n, nil
-}

@@ -18,7 +18,7 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return "", nil
 	}
 	var m wire.Subscribe
-	if err := c.read(msg, &m); fault.Is(err, fault.RateLimitExceeded) {
+	if err := c.decode(msg, &m); fault.Is(err, fault.RateLimitExceeded) {
 		_, id := idsOf(msg)
 		return id, err
 	} else if err != nil {
@@ -40,31 +40,31 @@ func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 		return asked.ID, err
 	}
 	who.Group = group
-	d := c.speaks()
+	d := c.currentDialect()
 	s := &sub{id: asked.ID, dialect: d, warnings: wire.Warnings(c.unknown)}
-	if n, err := consumes(asked.SQL, params); n != nil || err != nil {
+	if n, err := parseConsume(asked.SQL, params); n != nil || err != nil {
 		if err == nil {
 			err = c.consume(who, s, n)
 		}
 		return asked.ID, err
 	}
-	return asked.ID, c.follow(who, s, params, engine.Subscription{
+	return asked.ID, c.openLive(who, s, params, engine.Subscription{
 		SQL: actingFor(asked.As, asked.SQL), Options: options(asked.Options),
 		Namespace: c.namespaceOf(asked.Namespace), Whole: d.whole(),
 	})
 }
 
-// actingFor returns a live query as a user's. The user is named in SQL, so that a node
-// of any release knows for whom it reads.
+// actingFor wraps sql in EXECUTE AS USER if user is set. Naming the user in the SQL
+// works with nodes of every release.
 func actingFor(user *string, sql string) string {
 	if user == nil {
 		return sql
 	}
-	return "EXECUTE AS USER " + dialect.QuoteString(*user) + " (" + sql + "\n)" // behind a comment
+	return "EXECUTE AS USER " + dialect.QuoteString(*user) + " (" + sql + "\n)" // \n ends a comment
 }
 
-// follow opens a live query, which goes on by itself until it is closed or can't.
-func (c *conn) follow(
+// openLive opens a live query, which the engine reopens after moves and schema changes.
+func (c *conn) openLive(
 	who session.Identity, s *sub, params []any, spec engine.Subscription,
 ) (err error) {
 	if spec.Params, err = sqljson.Params(params); err != nil {
@@ -79,7 +79,7 @@ func (c *conn) follow(
 		return err
 	}
 	spec.JSONParams, spec.GoesOn = true, true
-	spec.Notify, spec.Ask = func() { c.wake(s) }, c.ask
+	spec.Notify, spec.Ask = func() { c.wake(s) }, c.probe
 	spec.Who = func() (session.Identity, error) {
 		now, err := c.identity()
 		now.Group = who.Group
@@ -88,15 +88,15 @@ func (c *conn) follow(
 	spec.Budget, spec.Peer, spec.Remote = c.budget, c.peer, caller.Address(c.peer)
 	source, err := c.srv.opts.Engine.Subscribe(c.ctx, who, spec)
 	if err != nil {
-		c.forget(s)
+		c.freeID(s)
 		return err
 	}
-	c.adopt(s, source)
+	c.activate(s, source)
 	return nil
 }
 
-// adopt has the client be told of a live query that was opened. What nobody wants any more ends.
-func (c *conn) adopt(s *sub, source *live.Subscription) {
+// activate starts delivery from source, or closes it if s was dropped meanwhile.
+func (c *conn) activate(s *sub, source *live.Subscription) {
 	c.mu.Lock()
 	wanted, revoked := c.subs[s.id] == s && c.openLocked(), c.revoked
 	if wanted {
@@ -107,12 +107,12 @@ func (c *conn) adopt(s *sub, source *live.Subscription) {
 	switch {
 	case !wanted:
 		source.Close(live.Unsubscribed)
-	case revoked: // while it was opened
+	case revoked: // revoke missed it, because s.live was still nil
 		source.Close(live.Revoked)
 	}
 }
 
-// reserve takes the id of a subscription that is about to be opened.
+// reserve claims the id of a subscription that is about to be opened.
 func (c *conn) reserve(s *sub) error {
 	if len(s.id) > maxIDBytes {
 		s.id = ""
@@ -134,7 +134,7 @@ func (c *conn) reserve(s *sub) error {
 	if c.subs == nil {
 		c.subs = make(map[string]*sub)
 	}
-	s.appends.enabled = c.appends && s.dialect == own
+	s.appends.enabled = c.appends && s.dialect == nativeDialect
 	c.subs[s.id] = s
 	return nil
 }
@@ -146,7 +146,7 @@ func options(o wire.SubscriptionOptions) live.SubscribeOptions {
 	if o.BatchSize != nil {
 		opts.BatchSize = *o.BatchSize
 		if opts.BatchSize == 0 {
-			opts.BatchSize = -1 // 0 means the default there
+			opts.BatchSize = -1 // to get an error; package live treats 0 as the default
 		}
 	}
 	if o.From != nil {

@@ -14,15 +14,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// Sizes of writing, in bytes and messages, and how long one subscription's news
-// may wait for those of another.
 const (
-	writePiece = 64 << 10 // that must be taken within the write timeout
-	maxPooled  = 16 << 10 // of a buffer that is kept
-	pollMost   = 32       // messages of one subscription before the next one's turn
-	tellPiece  = 8 << 10  // of what subscriptions tell that is written together
-	tellTime   = time.Millisecond
-	sharedBody = tellPiece // of a change that is written from where all have it
+	writePiece      = 64 << 10         // bytes per write, each with its own timeout
+	maxPooled       = 16 << 10         // capacity of the largest buffer that is pooled
+	maxPollMessages = 32               // messages of one subscription before the next one's turn
+	coalesceBytes   = 8 << 10          // bytes of small messages that are collected for one write
+	coalesceTime    = time.Millisecond // how long they may be collected
+	sharedBody      = coalesceBytes    // changes of this size are written without a copy
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -54,8 +52,7 @@ func appendHeader(dst []byte, op ws.OpCode, length int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, len64), uint64(length))
 }
 
-// frameEnd returns where the frame ends that byte n of frames is in or at the
-// start of: n itself between two frames.
+// frameEnd returns the first frame boundary in frames at or after offset n.
 func frameEnd(frames []byte, n int) int {
 	end := 0
 	for end < n {
@@ -71,50 +68,43 @@ func frameEnd(frames []byte, n int) int {
 	return end
 }
 
-// job is the next thing that the writer does; one field is set.
+// job is the writer's next task: write frames, poll a subscription, or send cursors.
 type job struct {
-	frames   []byte            // to write
-	memory   []*memory.Account // of frames
+	frames   []byte
+	memory   []*memory.Account // charged for frames
 	poll     *sub
-	source   *live.Subscription // poll's
-	progress []followed
-	last     bool // frames are the farewell
+	source   *live.Subscription // the value of poll.live when the job was made
+	progress map[*sub]*live.Subscription
+	last     bool // frames is the close frame
 }
 
-// followed is a subscription as it is open when a job is made.
-type followed struct {
-	id      string
-	dialect liveDialect
-	source  *live.Subscription
-}
-
-// write does what there is to do and ends. What one subscription after the
-// other has to tell is written together: a socket with many of them, and a
-// client that opens many, would else cost a system call for each.
-// told is what they have told and an earlier writer has not written.
-func (c *conn) write(told []byte) {
+// write is the writer: it runs jobs until none is left. It collects small messages
+// in pending, which starts with a replaced writer's frames, and writes them
+// together. Otherwise each subscription would cost a system call.
+func (c *conn) write(pending []byte) {
 	var began time.Time
 	for {
-		j, ok := c.nextJob(len(told) == 0)
-		if !ok && len(told) == 0 {
-			putBuffer(told)
+		j, ok := c.nextJob(len(pending) == 0)
+		if !ok && len(pending) == 0 {
+			putBuffer(pending)
 			return
 		}
-		if len(told) > 0 && j.frames != nil && !j.last && len(j.frames) < tellPiece {
-			told = append(told, j.frames...)
+		if len(pending) > 0 && j.frames != nil && !j.last && len(j.frames) < coalesceBytes {
+			pending = append(pending, j.frames...)
 			c.releaseOutbox(j)
 			putBuffer(j.frames)
-			ok = false // writing told completes the job
+			ok = false // writing pending completes the job
 		}
 		var err error
-		if j.poll == nil || len(told) >= tellPiece || len(told) > 0 && time.Since(began) > tellTime {
-			told, err = c.writeTold(told)
+		if j.poll == nil || len(pending) >= coalesceBytes ||
+			len(pending) > 0 && time.Since(began) > coalesceTime {
+			pending, err = c.writePending(pending)
 		}
-		if len(told) == 0 {
+		if len(pending) == 0 {
 			began = time.Now()
 		}
 		if ok {
-			told, err = c.do(told, j, err)
+			pending, err = c.runJob(pending, j, err)
 		}
 		if errors.Is(err, errDetached) {
 			return
@@ -126,32 +116,32 @@ func (c *conn) write(told []byte) {
 	}
 }
 
-// writeTold writes what subscriptions told, and returns what is left of it.
-func (c *conn) writeTold(told []byte) ([]byte, error) {
-	if len(told) == 0 {
-		return told, nil
+// writePending writes the collected frames, and returns an empty buffer for more.
+func (c *conn) writePending(pending []byte) ([]byte, error) {
+	if len(pending) == 0 {
+		return pending, nil
 	}
-	err := c.writeCounted(told)
-	if err == nil { // else it is still needed
-		putBuffer(told)
+	err := c.writeCounted(pending)
+	if err == nil { // a slowError still refers to the buffer
+		putBuffer(pending)
 	}
 	return nil, err
 }
 
-// nextJob returns the next job. When there is none and the writer is done, it
-// counts as ended.
+// nextJob returns the next job, or false. If there is none and done is true, it
+// marks the writer as stopped, and the caller must exit.
 func (c *conn) nextJob(done bool) (job, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.gone:
+	case c.writesEnded:
 	case len(c.outbox) > 0:
 		j := job{frames: c.outbox, memory: c.outboxMemory}
 		c.outbox, c.outboxMemory = nil, nil
 		c.changed.Broadcast()
 		return j, true
-	case c.farewell != nil:
-		return job{frames: c.farewell, last: true}, true
+	case c.finalFrame != nil:
+		return job{frames: c.finalFrame, last: true}, true
 	case len(c.ready) > 0:
 		s := c.ready[0]
 		c.ready[0] = nil
@@ -159,16 +149,16 @@ func (c *conn) nextJob(done bool) (job, bool) {
 			c.ready = nil
 		}
 		s.queued = false
-		if s.live == nil { // its client was told that it has ended
+		if s.live == nil { // its last message has been sent
 			return job{}, true
 		}
 		return job{poll: s, source: s.live}, true
 	case c.progress:
 		c.progress = false
-		j := job{}
+		j := job{progress: make(map[*sub]*live.Subscription, len(c.subs))}
 		for _, s := range c.subs {
 			if s.live != nil && !s.detached && s.polled == nil {
-				j.progress = append(j.progress, followed{s.id, s.dialect, s.live})
+				j.progress[s] = s.live
 			}
 		}
 		return j, true
@@ -181,9 +171,9 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	return job{}, false
 }
 
-// do does a job, unless writing has failed already. What a subscription tells is
-// appended to told.
-func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
+// runJob runs j, unless an earlier write has failed. A poll appends to pending, and
+// the result replaces it.
+func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.releaseOutbox(j)
 	}
@@ -194,14 +184,14 @@ func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
 		return nil, c.writeFrames(j.frames)
 	case j.frames != nil:
 		err := c.writeFrames(j.frames)
-		if err == nil { // else they are still needed
+		if err == nil { // a slowError still refers to the frames
 			putBuffer(j.frames)
 		}
 		return nil, err
 	case j.poll != nil:
-		return c.poll(told, j.poll, j.source)
+		return c.poll(pending, j.poll, j.source)
 	}
-	return nil, c.tellProgress(j.progress)
+	return nil, c.writeProgress(j.progress)
 }
 
 // releaseOutbox stops counting the memory of a job's frames, which came from the outbox.
@@ -210,34 +200,33 @@ func (c *conn) releaseOutbox(j job) {
 	c.srv.opts.Total.Add(-len(j.frames))
 }
 
-// endWriting ends the writer after the farewell or an error. After a farewell
-// the reader goes on for a moment to see the client's close frame.
+// endWriting stops all writing, after the close frame or an error. After the close
+// frame, the reader has lingerTime to receive the client's.
 func (c *conn) endWriting(err error) {
 	var slow *slowError
 	switch {
 	case err == nil:
 		if err := c.net.SetReadDeadline(time.Now().Add(lingerTime)); err != nil {
-			c.cut()
+			c.abort()
 		}
 	case errors.As(err, &slow):
-		c.dismiss(slow.rest)
+		c.closeSlowClient(slow.rest)
 	default:
-		c.cut()
+		c.abort()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.writing, c.gone = false, true
+	c.writing, c.writesEnded = false, true
 	c.changed.Broadcast()
 }
 
-// slowError means that the socket took nothing for the write timeout. rest is
-// what is missing of the frame that was begun.
+// slowError means that the socket accepted no data for the write timeout. rest is
+// the unwritten remainder of the current frame.
 type slowError struct{ rest []byte }
 
-// Error implements error.
 func (e *slowError) Error() string { return "ws: the client is not reading" }
 
-// writeFrames writes complete frames.
+// writeFrames writes complete frames. On a timeout it returns a *slowError.
 func (c *conn) writeFrames(frames []byte) error {
 	at, err := c.writeBytes(frames)
 	if errors.Is(err, errSlow) {
@@ -246,7 +235,8 @@ func (c *conn) writeFrames(frames []byte) error {
 	return err
 }
 
-// writeChange writes frames, the last of which ends with body, the shared part of e.
+// writeChange writes frames, and then body, which completes the last frame. body is
+// e's encoding, which all subscribers share.
 func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 	total := c.srv.opts.Total
 	total.Add(len(frames))
@@ -268,30 +258,25 @@ func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 	return err
 }
 
-// errSlow means that the socket took nothing for the write timeout.
+// errSlow means that the socket accepted no data for the write timeout.
 var errSlow = errors.New("ws: write timed out")
 
-func (c *conn) limitWrite() error {
-	return c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout))
-}
-
-// writeBytes writes a piece at a time, each within the write timeout, and
-// returns how much was written.
+// writeBytes writes frames in pieces, and returns the number of bytes written.
 func (c *conn) writeBytes(frames []byte) (at int, err error) {
-	for late := false; late || at < len(frames); { // late: TLS has taken what is not sent yet
+	for late := false; late || at < len(frames); { // after a timeout, TLS may hold unsent data
 		end := min(at+writePiece, len(frames))
-		if err := c.limitWrite(); err != nil {
+		if err := c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout)); err != nil {
 			return at, err
 		}
-		c.blocked.Store(time.Now().UnixNano())
+		c.writeBegan.Store(time.Now().UnixNano())
 		n, err := c.net.Write(frames[at:end])
-		c.blocked.Store(0)
+		c.writeBegan.Store(0)
 		at += n
 		late = errors.Is(err, os.ErrDeadlineExceeded)
 		switch {
 		case late && n == 0:
 			return at, errSlow
-		case late: // slow, but it takes something
+		case late: // the client is slow, but still reading
 		case err != nil:
 			return at, err
 		}
@@ -299,35 +284,34 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 	return at, nil
 }
 
-// goodbyeTime bounds how long a client that did not read may take to do so
-// after all.
-const goodbyeTime = 10 * time.Second
+// slowCloseTimeout bounds how long closeSlowClient waits for the client to read.
+const slowCloseTimeout = 10 * time.Second
 
-// dismiss gives a client that did not read a last while to take the rest of its
-// frame and to learn why it is cut off.
-func (c *conn) dismiss(rest []byte) {
+// closeSlowClient makes one last attempt to send the rest of the current frame, a
+// SLOW_CONSUMER error and the close frame.
+func (c *conn) closeSlowClient(rest []byte) {
 	err := fault.New(fault.SlowConsumer, "the client is reading too slowly; resume from the cursor")
 	c.srv.opts.Logger.Info("closed a websocket whose client was reading too slowly",
 		"peer", c.net.RemoteAddr())
-	goodbye := append([]byte(nil), rest...)
-	goodbye = appendFrame(goodbye, ws.OpText, c.speaks().appendError(nil, "", err))
+	tail := append([]byte(nil), rest...)
+	tail = appendFrame(tail, ws.OpText, c.currentDialect().appendError(nil, "", err))
 	c.close(err)
 	c.mu.Lock()
-	goodbye = append(goodbye, c.farewell...)
+	tail = append(tail, c.finalFrame...)
 	c.mu.Unlock()
-	patience := min(c.srv.opts.WriteTimeout, goodbyeTime)
+	patience := min(c.srv.opts.WriteTimeout, slowCloseTimeout)
 	if err := c.net.SetWriteDeadline(time.Now().Add(patience)); err == nil {
-		if _, err = c.net.Write(goodbye); err == nil {
+		if _, err = c.net.Write(tail); err == nil {
 			err = c.net.SetReadDeadline(time.Now().Add(lingerTime))
 		}
 		if err == nil {
 			return
 		}
 	}
-	c.cut()
+	c.abort()
 }
 
-// poll appends what a subscription has to tell to buf, up to pollMost messages.
+// poll appends the frames for up to maxPollMessages messages of s to buf.
 func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, error) {
 	msgs, more, err := c.pollOrDetach(buf, s, source)
 	if err != nil || len(msgs) == 0 && !more {
@@ -343,16 +327,16 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 		}
 		if e, ok := m.(live.Ended); ok {
 			more = false
-			c.forget(s)
+			c.freeID(s)
 			if e.Err != nil {
 				c.srv.opts.Logger.Debug("live query ended", "error", e.Err)
 			}
 		}
-		if m = s.dialect.says(m); m == nil {
+		if m = s.dialect.translate(m); m == nil {
 			account.Close()
 			continue
 		}
-		buf, err = c.tell(buf, s, source, m)
+		buf, err = c.appendMessage(buf, s, source, m)
 		account.Close()
 		if err != nil {
 			return buf, err
@@ -368,9 +352,9 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 	return buf, nil
 }
 
-// tell appends a message to buf, and writes buf when it is long or what all
-// have of a change is.
-func (c *conn) tell(
+// appendMessage appends m's frames to buf. It writes buf at once if that has become
+// large, or if m is a large change, whose shared encoding is not copied.
+func (c *conn) appendMessage(
 	buf []byte, s *sub, source *live.Subscription, m live.Message,
 ) ([]byte, error) {
 	if buf, ok := s.appends.shorten(buf, s.id, m); ok {
@@ -383,7 +367,7 @@ func (c *conn) tell(
 		}
 	}
 	var warnings []string
-	if answers(m) {
+	if isReply(m) {
 		c.mu.Lock()
 		warnings, s.warnings = s.warnings, nil
 		c.mu.Unlock()
@@ -392,24 +376,23 @@ func (c *conn) tell(
 	if len(buf) < writePiece {
 		return buf, nil
 	}
-	return getBuffer(), c.writeCounted(buf) // a large buffer is not kept
+	return getBuffer(), c.writeCounted(buf) // a large buffer is not reused
 }
 
-// writeCounted writes frames that are part of what waits for all connections
-// until they are taken.
+// writeCounted writes frames, and counts them in Options.Total meanwhile.
 func (c *conn) writeCounted(frames []byte) error {
 	c.srv.opts.Total.Add(len(frames))
 	defer c.srv.opts.Total.Add(-len(frames))
 	return c.writeFrames(frames)
 }
 
-// tellProgress moves the cursors of subscriptions that have nothing to tell.
-func (c *conn) tellProgress(subs []followed) error {
+// writeProgress sends newer cursors to idle subscriptions.
+func (c *conn) writeProgress(subs map[*sub]*live.Subscription) error {
 	buf := getBuffer()
 	defer func() { putBuffer(buf) }()
-	for _, s := range subs {
-		if p, ok := s.source.Progress(); ok {
-			if m := s.dialect.says(p); m != nil {
+	for s, source := range subs {
+		if p, ok := source.Progress(); ok {
+			if m := s.dialect.translate(p); m != nil {
 				buf = s.dialect.appendLive(buf, s.id, nil, m)
 			}
 		}
@@ -417,9 +400,9 @@ func (c *conn) tellProgress(subs []followed) error {
 	return c.writeFrames(buf)
 }
 
-// abandon ends a subscription whose client was told that it has ended.
+// abandon closes a subscription whose Ended message has been encoded.
 func (c *conn) abandon(s *sub, source *live.Subscription) {
-	c.forget(s)
+	c.freeID(s)
 	c.mu.Lock()
 	if s.live == source {
 		s.live = nil
@@ -428,8 +411,8 @@ func (c *conn) abandon(s *sub, source *live.Subscription) {
 	source.Close(live.Unsubscribed)
 }
 
-// forget frees the id of a subscription that has ended.
-func (c *conn) forget(s *sub) {
+// freeID lets the client reuse the id of a subscription that has ended.
+func (c *conn) freeID(s *sub) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.subs[s.id] == s {

@@ -25,31 +25,31 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// part is what a step of an answer tells beside its data, which are values of rows: the
-// beginning of a result, or further rows of the last one.
-type part struct {
-	Result    *head `json:"result,omitempty"`
-	Last      bool  `json:"last,omitempty"`      // the result has no further rows
-	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
+// stepHeader describes one step (chunk) of a response. The step's data holds row
+// values: of a new result if Result is set, and otherwise of the previous one.
+type stepHeader struct {
+	Result    *resultHeader `json:"result,omitempty"`
+	Last      bool          `json:"last,omitempty"`      // the result has no further rows
+	Untouched bool          `json:"untouched,omitempty"` // with an error: no statement ran
 
-	// Elsewhere, with Untouched, is the place that the node has found the statement to need.
+	// Elsewhere, set with Untouched, is where the statement must run instead.
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
 
-	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
+	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // the error's MySQL number
 	MySQLMessage string            `json:"mysql_message,omitempty"`
 
-	Progress *sessionwire.Progress `json:"progress,omitempty"` // in the last step
-	Session  *sessionReply         `json:"session,omitempty"`  // in the last step of funcRunInSession
+	Progress *sessionwire.Progress `json:"progress,omitempty"` // set in the last step
+	Session  *sessionReply         `json:"session,omitempty"`  // likewise, in a hosted session
 
-	// Warnings, with Last, are those that arose after the head of the result.
+	// Warnings, set with Last, are those that arose while the rows were read.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// head is an exec.Result without its rows.
-type head struct {
+// resultHeader is the wire form of an exec.Result, without its rows.
+type resultHeader struct {
 	Kind      string            `json:"kind"`
 	Columns   []column          `json:"columns,omitempty"`
-	Rows      bool              `json:"rows,omitempty"` // it has some, or none of a SELECT
+	Rows      bool              `json:"rows,omitempty"` // it is a row set, even if an empty one
 	Affected  int64             `json:"affected,omitempty"`
 	Message   string            `json:"message,omitempty"`
 	AsUser    ident.UserID      `json:"as_user,omitempty"`
@@ -63,7 +63,7 @@ type head struct {
 	RowsDropped bool `json:"rows_dropped,omitempty"`
 }
 
-// column is a result.Column.
+// column is the wire form of a result.Column.
 type column struct {
 	Name      string     `json:"name"`
 	Kind      value.Kind `json:"kind"`
@@ -77,8 +77,8 @@ type column struct {
 	Details *result.ColumnDetails `json:"details,omitempty"`
 }
 
-func headOf(res *exec.Result) *head {
-	h := &head{
+func headerOf(res *exec.Result) *resultHeader {
+	h := &resultHeader{
 		Kind: res.Kind.String(), Rows: res.Rows != nil, Affected: res.Affected, Message: res.Message,
 		AsUser: res.AsUser, Seq: res.Seq, Namespace: res.Namespace, Warnings: res.Warnings,
 		InsertID: res.InsertID, Generated: res.Generated, Unchanged: res.Unchanged,
@@ -106,7 +106,7 @@ func resultColumns(list []column) []result.Column {
 	return columns
 }
 
-func (h *head) result() *exec.Result {
+func (h *resultHeader) result() *exec.Result {
 	res := &exec.Result{
 		Kind: kinds()[h.Kind], Affected: h.Affected, Message: h.Message, AsUser: h.AsUser,
 		Seq: h.Seq, Namespace: h.Namespace, Warnings: h.Warnings,
@@ -119,7 +119,7 @@ func (h *head) result() *exec.Result {
 	return res
 }
 
-// kinds are the kinds of statements by their names, since numbers may differ between releases.
+// kinds maps names to statement kinds, whose numbers may differ between releases.
 var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 	all := make(map[string]dialect.Kind)
 	for _, k := range dialect.Kinds() {
@@ -128,81 +128,82 @@ var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 	return all
 })
 
-// pieceBytes is how much of the rows goes in one step.
-const pieceBytes = 32 << 10
+// stepBytes is the amount of row data at which a step is sent.
+const stepBytes = 32 << 10
 
-// sender sends results. The last step is kept until it is known what follows.
-type sender struct {
-	send   func(*remote.Step) error
-	binary bool // the call is of funcRequest
-	part   part
-	data   []byte
-	kept   bool   // part and data wait
-	step   []byte // the data of a binary step
+// responseWriter encodes results as the steps of a response. It holds back the
+// latest step, so that the end of the request can share it.
+type responseWriter struct {
+	send    func(*remote.Step) error
+	binary  bool // the call is funcRequest, not its JSON form
+	header  stepHeader
+	data    []byte
+	pending bool   // header and data have not been sent yet
+	step    []byte // buffer for encoding a binary step
 }
 
-// senders has those whose buffers can be used again.
-var senders = sync.Pool{New: func() any { return new(sender) }}
+// responseWriters pools writers, to reuse their buffers.
+var responseWriters = sync.Pool{New: func() any { return new(responseWriter) }}
 
-func (s *sender) release() {
-	if cap(s.data) <= 2*pieceBytes && cap(s.step) <= 2*pieceBytes {
-		*s = sender{data: s.data[:0], step: s.step[:0]}
-		senders.Put(s)
+func (s *responseWriter) release() {
+	if cap(s.data) <= 2*stepBytes && cap(s.step) <= 2*stepBytes {
+		*s = responseWriter{data: s.data[:0], step: s.step[:0]}
+		responseWriters.Put(s)
 	}
 }
 
-// flush sends what waits, as a part of end.
-func (s *sender) flush(end *remote.Step) error {
+// flush stores the pending header and data in end, and sends it.
+func (s *responseWriter) flush(end *remote.Step) error {
 	if err := s.encode(end); err != nil {
 		return fault.Wrap(fault.Internal, err, "respond to another node")
 	}
 	err := s.send(end)
-	s.part, s.data, s.kept = part{}, s.data[:0], false
+	s.header, s.data, s.pending = stepHeader{}, s.data[:0], false
 	return err
 }
 
-func (s *sender) encode(step *remote.Step) (err error) {
+func (s *responseWriter) encode(step *remote.Step) (err error) {
 	switch {
 	case s.binary:
 		w := fields.Writer(s.step[:0])
-		s.lastPart().fields(w)
+		s.lastHeader().fields(w)
 		s.step, err = w.Result()
 		s.step = append(s.step, s.data...)
 		step.Data = s.step
-	case s.kept:
+	case s.pending:
 		step.Data = s.data
-		step.Value, err = json.Marshal(&s.part)
+		step.Value, err = json.Marshal(&s.header)
 	}
 	return err
 }
 
 // noteMySQLNumber adds an error's MySQL number and message to the last step, unless they are the
 // defaults.
-func (s *sender) noteMySQLNumber(err error) {
+func (s *responseWriter) noteMySQLNumber(err error) {
 	e := fault.From(err)
 	if e == nil || e.MySQL() == e.Code.MySQL() && e.MySQLMessage() == e.Message {
 		return
 	}
-	last := s.lastPart()
+	last := s.lastHeader()
 	last.MySQL, last.MySQLMessage = e.MySQL(), e.MySQLMessage()
 }
 
-// lastPart returns the part that the last step will have.
-func (s *sender) lastPart() *part {
-	if !s.kept {
-		s.part, s.data, s.kept = part{}, s.data[:0], true
+// lastHeader returns the pending step's header, and starts a step if there is none.
+func (s *responseWriter) lastHeader() *stepHeader {
+	if !s.pending {
+		s.header, s.data, s.pending = stepHeader{}, s.data[:0], true
 	}
-	return &s.part
+	return &s.header
 }
 
-// result is an exec.Sink.
-func (s *sender) result(ctx context.Context, res *exec.Result) error {
-	if s.kept {
+// result writes one result and all its rows.
+func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
+	if s.pending {
 		if err := s.flush(&remote.Step{}); err != nil {
 			return err
 		}
 	}
-	s.kept, s.part.Result = true, headOf(res)
+	s.pending, s.header.Result = true, headerOf(res)
 	inHead := len(res.Warnings)
 	for res.Rows != nil {
 		row, err := res.Rows.Next(ctx)
@@ -212,25 +213,25 @@ func (s *sender) result(ctx context.Context, res *exec.Result) error {
 		if err != nil {
 			return err
 		}
-		if len(s.data) >= pieceBytes {
+		if len(s.data) >= stepBytes {
 			if err := s.flush(&remote.Step{}); err != nil {
 				return err
 			}
-			s.kept = true
+			s.pending = true
 		}
 		for _, v := range row {
 			s.data = serde.AppendValue(s.data, v)
 		}
 	}
-	s.part.Last, s.part.Warnings = true, res.Warnings[inHead:]
+	s.header.Last, s.header.Warnings = true, res.Warnings[inHead:]
 	return nil
 }
 
 const (
-	// reservedSlots is the number of extra forwarded requests for operators.
+	// reservedSlots is how many requests operators may run on top of Options.AtOnce.
 	reservedSlots = 16
-	// slotWait is how long a forwarded request waits for a slot. After that its sender tries the
-	// other replicas, and then this node again.
+	// slotWait is how long a forwarded request waits for a slot. After that, its
+	// sender tries the other replicas, and then this node again.
 	slotWait = time.Second
 )
 
@@ -238,11 +239,12 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 	"forwarded requests (limits.requests_in_flight, shared between users); send fewer at once, or "+
 	"try again")
 
-// answer runs a request of another node, as far as this node can; it is a remote.Handler.
-func (r *Router) answer(
+// serveRequest handles funcRequest. It runs statements until one needs another
+// node, and hands the rest back. It never forwards, so requests can't loop.
+func (r *Router) serveRequest(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
-	s := senders.Get().(*sender)
+	s := responseWriters.Get().(*responseWriter)
 	defer s.release()
 	s.send, s.binary = send, c.Func == funcRequest
 	refuse := func(err error) error {
@@ -250,10 +252,10 @@ func (r *Router) answer(
 		if e != nil {
 			err = fault.New(fault.NotLeader, "%v; send the request again", e)
 		}
-		s.part, s.data, s.kept = part{Untouched: true, Elsewhere: e}, s.data[:0], true
+		s.header, s.data, s.pending = stepHeader{Untouched: true, Elsewhere: e}, s.data[:0], true
 		return s.flush(&remote.Step{Error: detail.Encode(err)})
 	}
-	id, req, err := read(c)
+	id, req, err := decodeRequest(c)
 	if err != nil {
 		return err
 	}
@@ -263,7 +265,7 @@ func (r *Router) answer(
 	}
 	defer slot.Release()
 	first := nextStatement(&req)
-	err = r.guarded(func() error {
+	err = r.recoverPanic(func() error {
 		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
 	})
 	if e := elsewhere(err); e != nil {
@@ -276,17 +278,17 @@ func (r *Router) answer(
 		r.opts.Logger.Error("a forwarded request failed",
 			"request_id", cmp.Or(req.Called, req.RequestID), "trace_id", req.Trace.ID(), "error", err)
 	}
-	if err != nil && s.kept && !s.part.Last {
-		s.kept = false // what is left of a result that failed
+	if err != nil && s.pending && !s.header.Last {
+		s.pending = false // drop the unsent rows of the result that failed
 	}
 	if s.noteMySQLNumber(err); req.Progress != nil {
-		s.lastPart().Progress = req.Progress
+		s.lastHeader().Progress = req.Progress
 	}
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
-// guarded runs f. A panic is an error like another.
-func (r *Router) guarded(f func() error) (err error) {
+// recoverPanic runs f, and turns a panic into a logged INTERNAL error.
+func (r *Router) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.opts.Logger.Error("a forwarded request panicked", "panic", p,
