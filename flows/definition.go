@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -66,7 +67,7 @@ type Version struct {
 	Final            string         `json:"final,omitempty"`             // HTTP statuses, as written
 	Rate             string         `json:"rate,omitempty"`              // of HTTP calls, as written
 	DropTexts        bool           `json:"drop_texts,omitempty"`        // keep_texts = false
-	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means minAppendGap
+	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means the default
 
 	// Role and Account are the role and the value of Reused that By's account had when the
 	// version was created. Release 0.2 did not record them.
@@ -119,8 +120,8 @@ func (f *Flow) version(n int) *Version {
 	return nil
 }
 
-var errForgotten = errStuck{"the run's version of the flow is no longer stored, because the flow " +
-	"has been replaced more than 100 times since the run began"}
+var errForgotten = errStuck("the run's version of the flow is no longer stored, because the flow " +
+	"has been replaced more than 100 times since the run began")
 
 // sources returns the rows that any version of the flow follows.
 func (f *Flow) sources() (all []source) {
@@ -181,9 +182,9 @@ func (v *Version) set(o *ast.FlowOptions) error {
 			*n.to = *n.given
 		}
 	}
-	if d := o.StreamInterval; d != nil && (*d < minAppendGap || *d > rowCheckInterval) {
+	if d := o.StreamInterval; d != nil && (*d < textstream.MinAppendGap || *d > rowCheckInterval) {
 		return fault.New(fault.InvalidParameter, "option stream_interval must be from '%s' to '%s', "+
-			"not '%s'", minAppendGap, rowCheckInterval, *d)
+			"not '%s'", textstream.MinAppendGap, rowCheckInterval, *d)
 	}
 	for _, d := range []struct{ given, to *time.Duration }{
 		{o.Backoff, &v.Backoff}, {o.Timeout, &v.Timeout}, {o.StreamInterval, &v.StreamInterval},
@@ -242,4 +243,34 @@ func (v *Version) tableName() string {
 // times returns when a flow with a schedule is due.
 func (v *Version) times() (schedule.Times, error) {
 	return schedule.Parse(strings.TrimSpace(v.Cron + " " + v.Zone))
+}
+
+// plainFlow is a Flow without its methods for JSON.
+type plainFlow Flow
+
+// storedFlow is the document of a flow. Releases 0.3 and 0.4 stored some flows as paused and
+// stopped, so that 0.2 would not run them, and put the real state in State.
+type storedFlow struct {
+	plainFlow
+	State *flowState `json:"state,omitempty"`
+}
+
+type flowState struct {
+	Paused  bool   `json:"paused,omitempty"`
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (f *Flow) MarshalJSON() ([]byte, error) { return json.Marshal((*plainFlow)(f)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *Flow) UnmarshalJSON(text []byte) error {
+	doc := storedFlow{plainFlow: plainFlow(*f)}
+	if err := json.Unmarshal(text, &doc); err != nil {
+		return err
+	}
+	if *f = Flow(doc.plainFlow); doc.State != nil {
+		f.Paused, f.Stopped = doc.State.Paused, doc.State.Stopped
+	}
+	return nil
 }

@@ -13,9 +13,11 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // A conversation has only the ids of files. Each request reads them again, as the user who asked.
@@ -32,12 +34,12 @@ const (
 func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *memory.Account) (
 	[]modelapi.Message, error,
 ) {
-	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.askerID(), ident.RoleUser, ""))
+	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.AskerID(), ident.RoleUser, ""))
 	messages, newestFirst := slices.Clone(g.History), slices.Sorted(maps.Keys(g.Files))
 	slices.Reverse(newestFirst)
 	g.omittedFiles, g.sentOldFiles = 0, false
 	for n, at := range newestFirst {
-		m, old := &messages[at], at != lastTurn(messages[:g.TurnStart])
+		m, old := &messages[at], at != chat.LastTurn(messages[:g.TurnStart])
 		if !old || !g.NoOldFiles && n < maxFiles {
 			file, err := g.readFile(ctx, api, g.Files[at], account)
 			switch {
@@ -47,10 +49,10 @@ func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *m
 			case ctx.Err() != nil || !isRefusal(err) && !fault.Is(err, fault.Corruption):
 				return nil, err
 			case !old:
-				return nil, permanent(err)
+				return nil, flowrun.Permanent(err)
 			}
 		}
-		m.Text = strings.TrimSpace(m.Text + textSeparator + omittedFileNote)
+		m.Text = strings.TrimSpace(m.Text + chat.TextSeparator + omittedFileNote)
 		g.omittedFiles++
 	}
 	return messages, nil

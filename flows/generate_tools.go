@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -34,7 +35,7 @@ func toolName(ns ident.NamespaceID, tool ast.ProcedureRef) string {
 // callTools makes the calls of the model's last message that have no result yet. If the
 // conversation is resumed, an earlier attempt may have sent the first of them.
 func (g *generation) callTools(ctx context.Context, resumed bool) error {
-	calls, answered := g.pendingCalls()
+	calls, answered := g.PendingCalls()
 	if answered == len(calls) {
 		return nil
 	}
@@ -131,7 +132,7 @@ func (g *generation) callProcedure(ctx context.Context, tool ast.ProcedureRef,
 			dialect.QuoteIdent(tool.Name) + " USING ($1)",
 		Params:    []value.Value{value.NewText(argumentsOf(call))},
 		Namespace: r.namespace(), Depth: r.Event.Depth + 1, Retry: repeated, Label: g.ToolLabel,
-		RequestID: "flow/" + r.ID + "/" + g.toolCallKey(n),
+		RequestID: flowrun.RequestPrefix + r.ID + "/" + g.toolCallKey(n),
 	}, func(res *exec.Result) (err error) {
 		t.unpaid.Add(res.Affected / rowsPerRequest)
 		result, err = toolResult(ctx, res)
@@ -155,7 +156,7 @@ func toolResult(ctx context.Context, res *exec.Result) (string, error) {
 	if res.Rows == nil || len(res.Columns) == 0 {
 		return fmt.Sprintf(`{"affected":%d}`, res.Affected), nil
 	}
-	text, incomplete := []byte("["), lostRows(res)
+	text, incomplete := []byte("["), res.RowsDropped
 	for {
 		row, err := res.Rows.Next(ctx)
 		if errors.Is(err, io.EOF) {

@@ -14,8 +14,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
+	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // steps does what is left of a run. It returns an errWait where that takes a while. A panic fails
@@ -25,7 +30,7 @@ func (t *stream) steps(r *run) (err error) {
 		if p := recover(); p != nil {
 			t.Logger.Error("a step panicked", "flow", r.Name, "run", r.ID, "panic", p,
 				"stack", string(debug.Stack()))
-			err = errStuck{"internal error; see the server's log for details"}
+			err = errStuck("internal error; see the server's log for details")
 		}
 	}()
 	if err := t.checkErased(r); err != nil {
@@ -153,7 +158,7 @@ func (t *stream) do(r *run, step *ast.FlowStep) error {
 
 // hasEffect reports whether a step may change anything.
 func hasEffect(s *ast.FlowStep) bool {
-	return callsService(s) || s.Run != nil || s.SQL != "" && !beginsWith(s.SQL, "SELECT")
+	return callsService(s) || s.Run != nil || s.SQL != "" && !literals.BeginsWith(s.SQL, "SELECT")
 }
 
 // callsService reports whether a step sends requests to another server.
@@ -167,7 +172,7 @@ func textOf(s *ast.FlowStep) string {
 	list := s.UntilTime
 	switch {
 	case s.HTTP != nil:
-		list = callValues(s.HTTP)
+		list = httpcall.AllValues(s.HTTP)
 	case s.Push != nil:
 		list = pushValues(s.Push)
 	case s.Run != nil:
@@ -189,10 +194,10 @@ func queriesOf(s *ast.FlowStep) (queries []string) {
 		queries = append(queries, conditionQuery(s.When))
 	}
 	if s.Generate != nil {
-		queries = append(queries, streamQuery(&s.Generate.Into))
+		queries = append(queries, textstream.TargetQuery(&s.Generate.Into))
 		if parts := s.Generate.Into; s.Generate.Parts != "" {
 			parts.Column = s.Generate.Parts
-			queries = append(queries, streamQuery(&parts))
+			queries = append(queries, textstream.TargetQuery(&parts))
 		}
 		if s.Generate.Label != "" {
 			queries = append(queries, labelQuery(s.Generate.Label))
@@ -216,12 +221,13 @@ func (t *stream) from(r *run) time.Time {
 }
 
 // done adds the result of a step to its run. out is nil for a step that never returns rows.
-func (t *stream) done(r *run, name string, out record, input stepInput, from time.Time) error {
+func (t *stream) done(r *run, name string, out record, input flowrun.StepInput, from time.Time,
+) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if out == nil {
 		out = record{}
-	} else if err := t.grow(r, out.size()); err != nil {
+	} else if err := t.grow(r, out.Size()); err != nil {
 		return err
 	} else {
 		r.unsavedRead = true
@@ -230,19 +236,20 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 		r.Outputs = make(map[string]record)
 	}
 	if earlier, repeated := r.Outputs[name]; repeated { // a loop keeps only its latest round
-		t.resize(r, -earlier.size())
-		r.Steps = slices.DeleteFunc(r.Steps, func(d done) bool { return d.Name == name })
+		t.resize(r, -earlier.Size())
+		r.Steps = slices.DeleteFunc(r.Steps, func(d flowrun.FinishedStep) bool { return d.Name == name })
 	}
 	r.Outputs[name] = out
 	if r.step().Generate != nil {
-		t.dropOutput(r, conversationPrefix+r.stepKey())
+		t.dropOutput(r, flowrun.ConversationPrefix+r.stepKey())
 		r.callPaid, r.Approval = false, nil
 	}
 	if input.Kinds == nil {
-		input.Kinds = []inputKind{}
+		input.Kinds = []flowrun.InputKind{}
 	}
 	now := t.Now()
-	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
+	r.Steps = append(r.Steps, flowrun.FinishedStep{Name: name, StepInput: input, At: now.UTC(),
+		Took: now.Sub(from).Milliseconds()})
 	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
 	r.Error, r.ErrorMarks = "", ""
 	r.Passed, r.Until, r.Push, r.Child = false, time.Time{}, nil, ""
@@ -323,13 +330,13 @@ func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) 
 		}
 		if len(first) == 0 {
 			for i, name := range names {
-				first[name] = cellOf(res.Columns[i].AsParam(row[i]))
+				first[name] = flowrun.CellOf(res.Columns[i].AsParam(row[i]))
 			}
 		}
 	}
-	if len(first) == 0 && lostRows(res) {
+	if len(first) == 0 && res.RowsDropped {
 		for _, name := range names {
-			first[name] = droppedCell(lostRowsReason)
+			first[name] = flowrun.DroppedCell(lostRowsReason)
 		}
 	}
 	return first, nil
@@ -337,12 +344,6 @@ func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) 
 
 const lostRowsReason = "a write was repeated after a crash or an error, and its RETURNING rows " +
 	"were over the 64 KiB that are saved with it; read large values with SELECT"
-
-// lostRows reports whether res answers a repeated write whose RETURNING rows were not all saved.
-// Only the message says so, since it is all that nodes of release 0.2 pass on.
-func lostRows(res *exec.Result) bool {
-	return strings.Contains(res.Message, "RETURNING rows were too large")
-}
 
 // sql runs a statement and returns its first row as firstOf does, or nil for a statement that never
 // returns rows. The shard stores the request id with the effect, so a repeat gets the same answer.
@@ -368,7 +369,7 @@ func (t *stream) execute(ctx context.Context, r *run, id session.Identity, step,
 		return sink(res)
 	}
 	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
-		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1, Label: r.label()}
+		RequestID: flowrun.RequestPrefix + r.ID + "/" + step, Depth: r.Event.Depth + 1, Label: r.label()}
 	return t.Run(ctx, id, req, func(res *exec.Result) error {
 		if t.unpaid.Add(res.Affected / rowsPerRequest); res.Rows == nil && !r.atToolResult() {
 			return nil
@@ -409,4 +410,9 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	}
 	id.Payer, err = s.payer(r, by)
 	return id, err
+}
+
+// altersGroup reports whether a statement is ALTER GROUP.
+func altersGroup(sql string) bool {
+	return literals.BeginsWith(sql, "ALTER") && plan.Summarize(sql).Is("ALTER", "GROUP")
 }

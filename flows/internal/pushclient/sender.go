@@ -1,0 +1,206 @@
+package pushclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
+)
+
+// Settings of a Sender.
+const (
+	// defaultContact is the VAPID subject if Options.PushContact is empty.
+	defaultContact = "https://github.com/kalamdb/kalamdb-go"
+	// Timeout limits one request, unless the flow's timeout is shorter.
+	Timeout = 10 * time.Second
+	// silentHold is how many times the timeout a device is not tried after it has timed out, so that
+	// it does not hold up each of its user's runs.
+	silentHold = 6
+	maxHolds   = 10_000
+	// lookupTimeout limits the name resolution for a new endpoint.
+	lookupTimeout = 3 * time.Second
+)
+
+var errPrivateEndpoint = fault.New(fault.PermissionDenied, "the endpoint's host has no public "+
+	"address; for a private or loopback address, list the host in flows.push_hosts without a wildcard")
+
+// Sender sends messages to single devices. It is safe for concurrent use.
+type Sender struct {
+	allowed outbound.Hosts // Options.PushHosts, or else Options.Hosts
+	// pushHosts alone can allow a private address or plain HTTP. Users choose their endpoints, and
+	// Options.Hosts may list internal services that are meant only for HTTP steps and models.
+	pushHosts   outbound.Hosts
+	connections *outbound.Transport
+	client      *Client
+
+	mu    sync.Mutex
+	holds map[string]time.Time // by subscription id: no request is made before that time
+}
+
+// NewSender takes the Hosts, PushHosts and PushContact of flows.Options.
+func NewSender(hosts, pushHosts outbound.Hosts, contact string) *Sender {
+	p := &Sender{allowed: pushHosts, pushHosts: pushHosts, holds: make(map[string]time.Time)}
+	if len(pushHosts) == 0 {
+		p.allowed = hosts
+	}
+	p.connections = outbound.NewTransport(p.pushHosts)
+	p.client = New(p.connections, cmp.Or(contact, defaultContact))
+	return p
+}
+
+// Close closes the connections.
+func (p *Sender) Close() { p.connections.Close() }
+
+// AllowsAnyHost reports whether the settings allow any endpoint at all.
+func (p *Sender) AllowsAnyHost() bool { return len(p.allowed) > 0 }
+
+// checkHost refuses an endpoint whose host is not allowed. named is as for Hosts.Allows.
+func (p *Sender) checkHost(endpoint string) (u *url.URL, named bool, err error) {
+	if u, err = url.Parse(endpoint); err != nil {
+		return nil, false, fault.New(fault.InvalidParameter, "the endpoint is not a valid URL")
+	}
+	ok, _ := p.allowed.Allows(u)
+	_, named = p.pushHosts.Allows(u)
+	switch {
+	case !ok:
+		err = fault.New(fault.PermissionDenied, "the server is not allowed to push to %.260s; add it "+
+			"to flows.push_hosts in the server's configuration", u.Host)
+	case u.Scheme != "https" && !named:
+		err = fault.New(fault.PermissionDenied, "the endpoint must use https, unless flows.push_hosts "+
+			"lists its host without a wildcard")
+	}
+	return u, named, err
+}
+
+// CheckEndpoint refuses a new endpoint that a send would refuse now. It accepts a name that can't
+// be resolved at the moment, since each connection is checked again.
+func (p *Sender) CheckEndpoint(ctx context.Context, endpoint string) error {
+	u, named, err := p.checkHost(endpoint)
+	if err != nil {
+		return err
+	}
+	var addresses []netip.Addr
+	if literal, err := netip.ParseAddr(u.Hostname()); err == nil {
+		addresses = append(addresses, literal)
+	} else if !drill.On() {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
+		addresses, _ = net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())
+	}
+	refused := func(ip netip.Addr) bool { return !outbound.Reachable(ip, named) }
+	if slices.ContainsFunc(addresses, refused) {
+		return errPrivateEndpoint
+	}
+	return nil
+}
+
+// Outcome classifies a Result.
+type Outcome int
+
+// The outcomes.
+const (
+	Accepted Outcome = iota
+	Gone
+	Refused // another attempt would not help
+	Deferred
+)
+
+// Result is the result of one attempt for one device.
+type Result struct {
+	Outcome    Outcome
+	RetryAfter time.Duration
+	Problem    string // has nothing of the endpoint or its response, except for the status
+	Cause      error  // for the log only; may be nil
+}
+
+// Target is a device to send to.
+type Target struct {
+	webpush.Subscription
+	ID  string
+	Key webpush.Key // zero if it can't be decrypted
+}
+
+// Send makes one attempt, unless the device is on hold.
+func (p *Sender) Send(ctx context.Context, to Target, m Message,
+	timeout time.Duration, now func() time.Time,
+) Result {
+	if _, _, err := p.checkHost(to.Endpoint); err != nil {
+		return Result{Outcome: Refused, Cause: err,
+			Problem: "the endpoint is no longer allowed by flows.push_hosts"}
+	}
+	if to.Key.Private == "" {
+		return Result{Outcome: Refused, Problem: "the subscription's VAPID key was encrypted " +
+			"with a different storage.credentials_key"}
+	}
+	if left := p.holdOf(to.ID).Sub(now()); left > 0 {
+		return Result{Outcome: Deferred, RetryAfter: left,
+			Problem: "the push service has recently timed out or asked for a pause"}
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	status, header, err := p.client.Send(limited, to.Key, to.Subscription, m)
+	switch {
+	case err == nil:
+		result := resultOfStatus(status, retry.After(header, now()))
+		p.hold(to.ID, now(), result.RetryAfter)
+		return result
+	case fault.Is(err, fault.PermissionDenied):
+		return Result{Outcome: Refused, Problem: errPrivateEndpoint.Message}
+	case ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded):
+		pause := silentHold * timeout
+		p.hold(to.ID, now(), pause)
+		return Result{Outcome: Deferred, RetryAfter: pause,
+			Problem: fmt.Sprintf("the push service did not respond within %s", timeout)}
+	}
+	return Result{Outcome: Deferred, Cause: err, Problem: "the push service is unreachable"}
+}
+
+func resultOfStatus(status int, retryAfter time.Duration) Result {
+	problem := fmt.Sprintf("the push service returned status %d", status)
+	switch {
+	case status/100 == 2:
+		return Result{Outcome: Accepted}
+	case status == http.StatusNotFound, status == http.StatusGone:
+		return Result{Outcome: Gone}
+	case status >= 500, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
+		status == http.StatusNotAcceptable: // which is how WNS throttles
+		return Result{Outcome: Deferred, RetryAfter: retryAfter, Problem: problem}
+	}
+	return Result{Outcome: Refused, Problem: problem}
+}
+
+func (p *Sender) holdOf(id string) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.holds[id]
+}
+
+// hold keeps all runs on this node from sending to a device for a while. If too many devices are on
+// hold, it does nothing.
+func (p *Sender) hold(id string, now time.Time, d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if delete(p.holds, id); d <= 0 {
+		return
+	}
+	if len(p.holds) >= maxHolds {
+		maps.DeleteFunc(p.holds, func(_ string, until time.Time) bool { return !until.After(now) })
+	}
+	if len(p.holds) < maxHolds {
+		p.holds[id] = now.Add(d)
+	}
+}
