@@ -270,9 +270,6 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textSource, written int) 
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if ended && in.err != nil {
-			return in.err
-		}
 		text, began := in.Text(), time.Now()
 		if len(text) == written || w.holdsBack {
 			continue
@@ -289,8 +286,8 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textSource, written int) 
 		case <-ctx.Done():
 		}
 	}
-	if w.holdsBack {
-		return nil
+	if in.err != nil || w.holdsBack { // a failure leaves all text that has arrived
+		return in.err
 	}
 	return w.correct(ctx, in.Text())
 }

@@ -112,6 +112,19 @@ func TestStream_interval(t *testing.T) {
 	}
 }
 
+func TestStream_failureKeepsAllText(t *testing.T) {
+	t.Parallel()
+	a := openAPI(t, func(w http.ResponseWriter, _ *http.Request, _ int) {
+		for range 20 {
+			sendPiece(w, "x")
+		}
+		sendEvent(w, `{"error":{"message":"busy"}}`)
+	})
+	a.define(streamFlow + "WITH (stream_interval = '1s', retries = 0)")
+	a.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
+	a.eventually(user("alice"), streamedText, strings.Repeat("x", 20))
+}
+
 func TestStream_startsAgain(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(w http.ResponseWriter, r *http.Request){
