@@ -41,7 +41,7 @@ slowest: $(GOTESTSUM) ## print the ten slowest tests of the last runs
 # random tests. The slowest come first.
 RACE ?= -short
 RACE_SLOW_PKGS  := ./core/engine ./flows ./server/ws ./core/cold ./core/owner ./core/backup
-RACE_QUICK_PKGS := ./flows/topics ./core/replica/... ./live/... \
+RACE_QUICK_PKGS := ./flows/topics ./flows/internal/... ./core/replica/... ./live/... \
              ./core/apply/... ./core/audit ./core/group ./core/remote ./core/route ./core/schedule \
              ./server/front ./server/internal/mysql/... ./server/uploads ./core/job ./core/files \
              ./core/internal/files/filelink ./core/internal/shards/remoteshard ./core/internal/shards/shardfiles \
