@@ -100,15 +100,15 @@ func hasMember(doc string, user ident.UserID) bool {
 }
 
 // isBackupOf reports whether a job made or tried a backup of a user alone. Messages call a group
-// a user too, so the backup's record decides as long as it exists.
+// a user too, so the backup's record decides as long as it exists. Marks.Names also finds the id
+// in a message of an earlier release, which has no marks.
 func (s jobStore) isBackupOf(r *job.Record, user ident.UserID) bool {
 	var backup struct{ Owner ident.UserID }
 	seq, err := s.o.Tables.Get(catalog.KeptBackups, r.Params[backupID], &backup)
 	if err == nil && seq != 0 && backup.Owner != user {
 		return false
 	}
-	return strings.Contains(r.Message, " backup of user "+user.Shown()+": ") ||
-		strings.HasPrefix(r.Message, "user "+user.Shown()+" as of ")
+	return r.Marks.Message.Names(r.Message, user)
 }
 
 // redactJob removes a user from the record of another's job, and reports whether that changed it.
