@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -153,10 +154,10 @@ func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateTo
 // nextID returns a number that no topic or source has or had. What a dropped topic has left stays
 // under its number until the next Trim.
 func (s *Service) nextID(ctx context.Context) (int, error) {
-	var n numbersDoc
+	var n topicdoc.Numbers
 	v := s.DB.View()
 	defer v.Release()
-	seq, err := catalog.KeptTopicEnds.Get(s.DB, v, numbersName, &n)
+	seq, err := catalog.KeptTopicEnds.Get(s.DB, v, topicdoc.NumbersName, &n)
 	if err != nil {
 		return 0, err
 	}
@@ -174,7 +175,7 @@ func (s *Service) nextID(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	n.Last = max(n.Last, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1
-	return n.Last, s.Put(ctx, catalog.KeptTopicEnds, numbersName, n, seq)
+	return n.Last, s.Put(ctx, catalog.KeptTopicEnds, topicdoc.NumbersName, n, seq)
 }
 
 func (s *Service) alter(ctx context.Context, c *statement.Call, n *ast.AlterTopic) (string, error) {

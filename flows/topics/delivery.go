@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -190,7 +191,7 @@ func (g *group) nack(it *item, until time.Time) {
 		return
 	}
 	g.last++
-	g.claims[g.last] = &claim{ID: g.last, Prev: it.claim, End: it.offset + 1, Until: until,
+	g.claims[g.last] = &topicdoc.Claim{ID: g.last, Prev: it.claim, End: it.offset + 1, Until: until,
 		Solo: true, Nacked: true}
 	it.claim = g.last
 	g.forget()
@@ -203,7 +204,7 @@ func (g *group) nacked(it *item) bool {
 }
 
 // heldEndingAt returns a claim that ends at an offset and that a consumer still holds, or nil.
-func (g *group) heldEndingAt(offset int64, now time.Time) *claim {
+func (g *group) heldEndingAt(offset int64, now time.Time) *topicdoc.Claim {
 	for _, c := range g.claims {
 		if c.End == offset && !c.Nacked && now.Before(c.Until) {
 			return c

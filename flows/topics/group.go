@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 )
 
 // group is how far a consumer group has come in a partition. It does no I/O and knows no clock.
@@ -24,7 +26,7 @@ import (
 type group struct {
 	next   int64  // the first offset that was not looked at for the group
 	items  []item // those before it that are not acknowledged, by offset
-	claims map[int]*claim
+	claims map[int]*topicdoc.Claim
 	last   int // number of the last claim
 
 	byOwner bool // see Topic.ByOwner
@@ -40,19 +42,6 @@ type item struct {
 	letter bool   // it is a dead letter that is delivered again
 
 	timedOut bool // only in the results of give: its previous delivery timed out
-}
-
-// claim is what a consumer got in one answer.
-type claim struct {
-	ID    int       `json:"id"`
-	Prev  int       `json:"prev,omitempty"`  // what the same consumer got before; 0 for nothing known
-	End   int64     `json:"end"`             // the offset behind its last message
-	Until time.Time `json:"until"`           // then others may have what is left of it
-	Again bool      `json:"again,omitempty"` // somebody else had all of it before
-	// Solo marks the claims of a message that was given back at some time.
-	Solo bool `json:"solo,omitempty"`
-	// Nacked marks a claim that no consumer holds. Its message was given back and waits for Until.
-	Nacked bool `json:"nacked,omitempty"`
 }
 
 // noEnd replaces a claim's End once that position no longer identifies its consumer. It differs
@@ -76,7 +65,7 @@ func (g *group) search(offset int64) (i int, found bool) {
 }
 
 // holder returns the claim by which somebody has an item now.
-func (g *group) holder(it *item, now time.Time) *claim {
+func (g *group) holder(it *item, now time.Time) *topicdoc.Claim {
 	if c := g.claims[it.claim]; c != nil && now.Before(c.Until) {
 		return c
 	}
@@ -130,7 +119,7 @@ func (g *group) give(now, until time.Time, from int64, limit, most int) (given, 
 	}
 	if len(take) > 0 {
 		old := g.claims[again]
-		given = g.claim(take, &claim{Prev: prev, Until: until, Solo: old != nil && old.Solo,
+		given = g.claim(take, &topicdoc.Claim{Prev: prev, Until: until, Solo: old != nil && old.Solo,
 			Again: again != 0 || g.items[take[0]].letter})
 	}
 	if gone := offsetsOf(dead); len(gone) > 0 {
@@ -192,7 +181,7 @@ func (g *group) heldOwners(now time.Time, own map[int]bool) map[uint64]bool {
 }
 
 // claim notes that a consumer gets some items.
-func (g *group) claim(take []int, c *claim) (given []item) {
+func (g *group) claim(take []int, c *topicdoc.Claim) (given []item) {
 	g.last++
 	c.ID = g.last
 	for _, i := range take {
@@ -210,7 +199,7 @@ func (g *group) claim(take []int, c *claim) (given []item) {
 		}
 	}
 	if g.claims == nil {
-		g.claims = make(map[int]*claim)
+		g.claims = make(map[int]*topicdoc.Claim)
 	}
 	g.claims[c.ID] = c
 	g.forget()
@@ -284,7 +273,7 @@ func (g *group) forget() {
 			}
 		}
 	}
-	maps.DeleteFunc(g.claims, func(id int, _ *claim) bool { return !used[id] })
+	maps.DeleteFunc(g.claims, func(id int, _ *topicdoc.Claim) bool { return !used[id] })
 }
 
 // restore has a dead letter be delivered again.
@@ -326,26 +315,8 @@ func (g *group) inFlight(now time.Time) (n int) {
 	return n
 }
 
-// groupDoc is a group as catalog.KeptTopicGroups has it.
-type groupDoc struct {
-	Next    int64     `json:"next"`
-	Last    int       `json:"last,omitempty"`
-	Open    []span    `json:"open,omitempty"`
-	Claims  []*claim  `json:"claims,omitempty"`
-	Updated time.Time `json:"updated"`
-}
-
-// span are items that follow each other and differ in offset and key only.
-type span struct {
-	From   int64 `json:"from"`
-	To     int64 `json:"to"` // the last one
-	Claim  int   `json:"claim,omitempty"`
-	Tries  int   `json:"tries,omitempty"`
-	Letter bool  `json:"letter,omitempty"`
-}
-
-func (g *group) doc(now time.Time) *groupDoc {
-	d := &groupDoc{Next: g.next, Last: g.last, Updated: now}
+func (g *group) doc(now time.Time) *topicdoc.Group {
+	d := &topicdoc.Group{Next: g.next, Last: g.last, Updated: now}
 	for i := range g.items {
 		it := &g.items[i]
 		if n := len(d.Open) - 1; n >= 0 {
@@ -355,18 +326,19 @@ func (g *group) doc(now time.Time) *groupDoc {
 				continue
 			}
 		}
-		d.Open = append(d.Open, span{it.offset, it.offset, it.claim, it.tries, it.letter})
+		d.Open = append(d.Open, topicdoc.Span{From: it.offset, To: it.offset,
+			Claim: it.claim, Tries: it.tries, Letter: it.letter})
 	}
 	for _, c := range g.claims {
 		d.Claims = append(d.Claims, c)
 	}
-	slices.SortFunc(d.Claims, func(a, b *claim) int { return a.ID - b.ID })
+	slices.SortFunc(d.Claims, func(a, b *topicdoc.Claim) int { return a.ID - b.ID })
 	return d
 }
 
 // group returns the group, whose items have no keys yet.
-func (d *groupDoc) group() *group {
-	g := &group{next: d.Next, last: d.Last, claims: make(map[int]*claim, len(d.Claims))}
+func groupOf(d *topicdoc.Group) *group {
+	g := &group{next: d.Next, last: d.Last, claims: make(map[int]*topicdoc.Claim, len(d.Claims))}
 	for _, s := range d.Open {
 		for o := s.From; o <= s.To; o++ {
 			g.items = append(g.items, item{offset: o, claim: s.Claim, tries: s.Tries, letter: s.Letter})

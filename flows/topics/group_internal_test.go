@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -170,7 +169,7 @@ func (m *model) disturb(workers []*worker) {
 }
 
 func (m *model) reload() {
-	m.g = m.g.doc(m.now).group() // as another node reads it
+	m.g = m.groupOf(g.doc(m.now)) // as another node reads it
 	for i := range m.g.items {
 		m.g.items[i].key = m.keys[m.g.items[i].offset]
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -153,7 +154,7 @@ func (s *Service) listHere(on ident.ShardID, table string) (rows []listed, err e
 	now := s.Now()
 	err = catalog.KeptTopicGroups.On(on).Between(s.DB, v, "", behindAll, false,
 		func(name string, _ clock.Seq, decode func(any) error) error {
-			var d groupDoc
+			var d topicdoc.Group
 			at, group, err := placeOf(name)
 			if err == nil {
 				err = decode(&d)
@@ -165,7 +166,7 @@ func (s *Service) listHere(on ident.ShardID, table string) (rows []listed, err e
 			if err != nil {
 				return err
 			}
-			g := d.group()
+			g := groupOf(&d)
 			backlog, _ := g.backlog(first, end)
 			rows = append(rows, listed{Topic: at.topic, Partition: at.partition, Group: group,
 				Acked: g.acked(), Next: end, InFlight: g.inFlight(now), Updated: d.Updated,

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -143,11 +144,11 @@ func (p *partition) load(m *member, name string) error {
 		return err
 	}
 	m.group = nil
-	var d groupDoc
+	var d topicdoc.Group
 	if m.seq, err = k.Get(p.DB, v, p.prefix()+name, &d); err != nil {
 		return err
 	}
-	g := d.group()
+	g := groupOf(&d)
 	g.byOwner = p.byOwner
 	lost := offsetsOf(g.items)
 	err = p.visit(v, g.items, func(it *item, s *stored) {

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -40,7 +41,7 @@ type restorer struct {
 type restoredPartition struct {
 	place
 	end      endDoc
-	groups   map[string]*groupDoc
+	groups   map[string]*topicdoc.Group
 	appended []stored // not written yet
 }
 
@@ -91,7 +92,7 @@ func (r *restorer) report() {
 func (r *restorer) partition(old place) *restoredPartition {
 	if r.parts[old] == nil {
 		r.parts[old] = &restoredPartition{place: place{r.IDs[old.topic], old.partition},
-			groups: make(map[string]*groupDoc)}
+			groups: make(map[string]*topicdoc.Group)}
 	}
 	return r.parts[old]
 }
@@ -119,7 +120,7 @@ func (r *restorer) read(k *catalog.Kept, name string, decode func(any) error) er
 		r.marks[name] = mark.Seq
 		return err
 	case k == catalog.KeptTopicGroups:
-		p.groups[rest] = new(groupDoc)
+		p.groups[rest] = new(topicdoc.Group)
 		return decode(p.groups[rest])
 	case k == catalog.KeptTopicLetters:
 		var l letterDoc
@@ -168,10 +169,10 @@ func (r *restorer) redact(m *stored) error {
 	return nil
 }
 
-// awaits reports whether the group has neither acknowledged a message nor given up on it.
-func (d *groupDoc) awaits(offset int64) bool {
+// awaits reports whether a group has neither acknowledged a message nor given up on it.
+func awaits(d *topicdoc.Group, offset int64) bool {
 	i, _ := slices.BinarySearchFunc(d.Open, offset,
-		func(s span, offset int64) int { return cmp.Compare(s.To, offset) })
+		func(s topicdoc.Span, offset int64) int { return cmp.Compare(s.To, offset) })
 	return offset >= d.Next || i < len(d.Open) && d.Open[i].From <= offset && !d.Open[i].Letter
 }
 
@@ -186,7 +187,7 @@ func (r *restorer) putBatch(p *restoredPartition, first int64, batch *batchDoc) 
 		}
 		pending := len(p.groups) == 0
 		for name, g := range p.groups {
-			awaited := g.awaits(offset)
+			awaited := awaits(g, offset)
 			if pending = pending || awaited; awaited && r.Hold {
 				l := &letterDoc{stored: *m, Group: name, At: r.feed.Now().UTC()}
 				if err := r.put(catalog.KeptTopicLetters, p, p.letter(offset, name), l); err != nil {

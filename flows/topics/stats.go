@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -101,11 +102,11 @@ func (s *Service) addPartition(
 	}
 	now, oldest := s.Now(), end
 	err = scan(catalog.KeptTopicGroups, func(group string, decode func(any) error) error {
-		var d groupDoc
+		var d topicdoc.Group
 		if err := decode(&d); err != nil {
 			return err
 		}
-		g := d.group()
+		g := groupOf(&d)
 		count, from := g.backlog(first, end)
 		backlogs[group] += count
 		oldest = min(oldest, from)

@@ -10,14 +10,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Names of documents begin with the topic and the partition, which all have the same length, so
-// that they sort by them and then by offset.
-
-func (at place) prefix() string { return fmt.Sprintf("%010d/%03d/", at.topic, at.partition) }
+func (at place) prefix() string { return topicdoc.Prefix(at.topic, at.partition) }
 
 // behind is greater than all names with a prefix.
 func behind(prefix string) string { return prefix[:len(prefix)-1] + "0" }
@@ -32,14 +30,6 @@ func placeOf(name string) (at place, rest string, err error) {
 	}
 	return place{topic, partition}, rest, err
 }
-
-// numbersDoc has the last number that a topic or a source was given. KeptTopicEnds has it under
-// numbersName, on the shard of the system tables.
-type numbersDoc struct {
-	Last int `json:"last"`
-}
-
-const numbersName = "numbers"
 
 // endDoc says where a partition ends: KeptTopicEnds has it under the partition's prefix.
 type endDoc struct {
