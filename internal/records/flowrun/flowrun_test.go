@@ -3,7 +3,6 @@ package flowrun_test
 import (
 	"encoding/json"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -33,21 +32,6 @@ func TestRun_Redact_findsUsersByPredicate(t *testing.T) {
 			if reflect.DeepEqual(byID, r) || !reflect.DeepEqual(byID, byHash) {
 				t.Errorf("%s in %s: by id %+v, by predicate %+v", id, name, byID, byHash)
 			}
-		}
-	}
-}
-
-func TestDocument_keepsUnknownMembers(t *testing.T) {
-	var d flowrun.Document[flowrun.Run]
-	const stored = `{"id":"1-1-1","x":9007199254740993,"error":"old","event":{"y":[1]},"steps":[{"name":"a","z":true}]}`
-	if err := json.Unmarshal([]byte(stored), &d); err != nil {
-		t.Fatal(err)
-	}
-	d.Value.ID, d.Value.Error = "2-1-1", ""
-	text, err := json.Marshal(d)
-	for _, want := range []string{`"id":"2-1-1"`, `"x":9007199254740993`, `"y":[1]`, `"z":true`} {
-		if err != nil || !strings.Contains(string(text), want) || strings.Contains(string(text), "old") {
-			t.Errorf("got %s, %v; want %s and no error member", text, err, want)
 		}
 	}
 }

@@ -1,4 +1,6 @@
-package flowrun
+// Package jsondoc edits stored JSON documents through a type without losing the members that the
+// type lacks. It has no state and starts no goroutines.
+package jsondoc
 
 import (
 	"bytes"
@@ -7,13 +9,14 @@ import (
 	"strings"
 )
 
-// Document decodes and encodes like its Value, but also preserves the JSON
+// Lossless decodes and encodes like its Value, but also preserves the JSON
 // members, at any depth, that T does not declare. Use it to edit a document that
-// a newer release may have stored. It takes about three times as long as T alone.
+// a newer release may have stored, or of which T has only a part. It takes about
+// three times as long as T alone.
 //
 // Elements of a list are matched by index, so they lose their unknown members if
-// the edit changes the list's length.
-type Document[T any] struct {
+// the edit changes the list's length, unless they are Lossless themselves.
+type Lossless[T any] struct {
 	Value T
 
 	// Both are nil if the decoded text had no unknown members.
@@ -21,8 +24,8 @@ type Document[T any] struct {
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (d *Document[T]) UnmarshalJSON(text []byte) error {
-	*d = Document[T]{}
+func (d *Lossless[T]) UnmarshalJSON(text []byte) error {
+	*d = Lossless[T]{}
 	if err := json.Unmarshal(text, &d.Value); err != nil {
 		return err
 	}
@@ -34,7 +37,7 @@ func (d *Document[T]) UnmarshalJSON(text []byte) error {
 }
 
 // MarshalJSON implements json.Marshaler.
-func (d Document[T]) MarshalJSON() ([]byte, error) {
+func (d Lossless[T]) MarshalJSON() ([]byte, error) {
 	edited, err := json.Marshal(&d.Value)
 	if err != nil || d.original == nil {
 		return edited, err
