@@ -84,7 +84,10 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	is := r.hiddenCopies(was)
+	is, err := r.hiddenCopies(was)
+	if err != nil {
+		return err
+	}
 	previous := "" // set once the restore is complete
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) (err error) {

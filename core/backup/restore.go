@@ -294,14 +294,18 @@ func copies(was []*ddl.Table) []*ddl.Table {
 	return is
 }
 
-// hiddenCopies returns definitions for tables that never become visible.
-func (r *restoring) hiddenCopies(was []*ddl.Table) []*ddl.Table {
+// hiddenCopies returns definitions for tables that never become visible. Their old versions
+// outlast the restore, so they must not name erased users either.
+func (r *restoring) hiddenCopies(was []*ddl.Table) ([]*ddl.Table, error) {
 	is := copies(was)
 	for _, t := range is {
+		if err := unsign(t, r.erased); err != nil {
+			return nil, err
+		}
 		t.Name = schema.HiddenName(t.Name, r.Gen.ULID())
 		t.Storage, t.UserStorage = "", false
 	}
-	return is
+	return is, nil
 }
 
 // visibleName returns the full name of the table that a hidden one is a copy of.

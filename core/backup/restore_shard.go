@@ -56,7 +56,10 @@ func (r *restoring) ofShard(ctx context.Context) error {
 		return err
 	}
 	was = slices.DeleteFunc(was, func(t *ddl.Table) bool { return t.Kind != ddl.UserTable })
-	is := r.hiddenCopies(was)
+	is, err := r.hiddenCopies(was)
+	if err != nil {
+		return err
+	}
 	s, done := &shardRestore{restoring: r, remarks: make(map[string]bool)}, false
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) error {

@@ -32,7 +32,10 @@ func (r *restoring) restoreReferredFiles(ctx context.Context) error {
 		return err
 	}
 	was := []*ddl.Table{files}
-	is := r.hiddenCopies(was)
+	is, err := r.hiddenCopies(was)
+	if err != nil {
+		return err
+	}
 	return r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) error {
 			f := r.filling(ctx, was, is)

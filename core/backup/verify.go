@@ -210,7 +210,10 @@ func (r *restoring) verify(ctx context.Context, sampled *sample) error {
 		known = known && !(s.unknown && catalog.KeptByID(k.table) == nil)
 	}
 	var f *filling
-	is := r.hiddenCopies(was)
+	is, err := r.hiddenCopies(was)
+	if err != nil {
+		return err
+	}
 	owners := 0
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) error {
