@@ -154,7 +154,10 @@ func TestRestore_leavesOutErasedUsers(t *testing.T) {
 		t.Errorf("the restored steps are %q", got)
 	}
 	s.fillSums(1)
-	s.eventually(user("bob"), "SELECT LEFT(text, 7) FROM shop.mails", "erased-")
+	s.eventually(user("bob"), "SELECT text FROM shop.mails", "alice") // it may be a word, as without a restore
+	s.runWhere("status = 'completed'")
+	s.trim() // the runs of the dropped flow
+	s.wantNoStored("alice")
 }
 
 func TestRestore_runsOfAGroupThatWasCreatedAgain(t *testing.T) {

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"encoding/json"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -47,6 +46,11 @@ func (r *restoring) isOneWay(child *ddl.Table, k *ddl.ForeignKey, shared map[str
 	return child.Kind == ddl.UserTable && isShared
 }
 
+// sharedParents is the member that addSharedParents adds.
+type sharedParents struct {
+	Names []string `json:"shared_parents,omitempty"`
+}
+
 // addSharedParents adds to a table's definition the SHARED tables of other namespaces that it
 // refers to, because a namespace's backup lacks their definitions.
 func (t *taking) addSharedParents(name string, rec *row.Record) error {
@@ -61,12 +65,10 @@ func (t *taking) addSharedParents(name string, rec *row.Record) error {
 			parents = append(parents, catalog.TableKey(p.Namespace, p.Name))
 		}
 	}
-	list, err := json.Marshal(parents)
-	if err != nil || parents == nil {
-		return err
+	if parents == nil {
+		return nil
 	}
-	return editDocument(catalog.KeptTables, name, rec,
-		func(doc jsonFields) { doc["shared_parents"] = list })
+	return editDocument(catalog.KeptTables, name, rec, func(p *sharedParents) { p.Names = parents })
 }
 
 // sharedTables returns the names of the SHARED tables that the backup defines or refers to.
@@ -78,14 +80,14 @@ func (r *restoring) sharedTables() (map[string]bool, error) {
 	shared := make(map[string]bool)
 	for key, rec := range docs {
 		var def struct {
-			Kind    ddl.TableKind `json:"kind"`
-			Parents []string      `json:"shared_parents"`
+			ddl.Table
+			sharedParents
 		}
 		if err := catalog.KeptTables.Decode(rec, &def); err != nil {
 			return nil, err
 		}
 		shared[nameOf(key.pk)] = def.Kind == ddl.SharedTable
-		for _, parent := range def.Parents {
+		for _, parent := range def.sharedParents.Names {
 			shared[parent] = true
 		}
 	}

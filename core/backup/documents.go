@@ -19,6 +19,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -150,7 +152,7 @@ func (r *restoring) existing(ctx context.Context, k *catalog.Kept) (
 	defer v.Release()
 	here, taken = make(map[ident.UserID]bool), make(map[ident.UserID]string)
 	for key, rec := range docs {
-		var theirs, ours struct {
+		var theirs, ours struct { // the members that ddl.User and group.Group share
 			ID      string
 			Created time.Time
 		}
@@ -231,30 +233,24 @@ func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte
 // flows don't take it for a new one. The next change of the document drops the mark. A guest
 // counts as seen now, so that those of an old backup don't expire at once.
 func markRestored(k *catalog.Kept, key docKey, rec row.Record, now time.Time) ([]byte, error) {
-	if k == catalog.KeptSchedules { // a higher count would repeat an old RUN FLOW
-		err := editDocument(k, nameOf(key.pk), &rec, func(doc jsonFields) { delete(doc, "runs") })
-		return rec.Payload, err
-	}
-	if k != catalog.KeptUsers && k != catalog.KeptMembers {
-		return rec.Payload, nil
-	}
-	var doc map[string]json.RawMessage
-	if err := k.Decode(rec, &doc); err != nil || doc == nil {
-		return rec.Payload, err
-	}
-	doc["restored"] = json.RawMessage("true")
-	if text := doc["guest"]; text != nil {
-		var guest ddl.Guest
-		err := json.Unmarshal(text, &guest)
-		if guest.Seen = now.UTC(); err == nil {
-			doc["guest"], err = json.Marshal(guest)
+	var err error
+	switch name := nameOf(key.pk); k {
+	case catalog.KeptSchedules: // a higher count would repeat an old RUN FLOW
+		err = editDocument(k, name, &rec, func(c *schedule.Change) { c.Runs = 0 })
+	case catalog.KeptMembers:
+		err = editDocument(k, name, &rec, func(m *flowrun.RestoredMark) { m.Restored = true })
+	case catalog.KeptUsers:
+		type account struct {
+			ddl.User
+			flowrun.RestoredMark
 		}
-		if err != nil {
-			return nil, fault.Wrap(fault.Corruption, err, "read a guest's account in the backup")
-		}
+		err = editDocument(k, name, &rec, func(a *account) {
+			if a.Restored = true; a.Guest != nil {
+				a.Guest.Seen = now.UTC()
+			}
+		})
 	}
-	w, err := k.Put(nameOf(key.pk), doc, 0)
-	return w.Payload, err
+	return rec.Payload, err
 }
 
 // nameOf returns the name of a document out of its key.

@@ -3,66 +3,68 @@ package backup
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/action"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
-	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// follower has the fields of a flow or topic that select its changes.
-type follower struct {
-	ID                    int
-	Namespace, Name       string // a topic has its namespace in Name
-	Table                 ast.TableRef
-	Action, Stopped       string
-	Begun, From, Replayed clock.Seq
-	Replay                int
-	Past                  []follower // the earlier versions of a flow
-	Sources               []follower // of a topic
-}
+// follower returns the seq after which a flow or topic may lack the changes of a shard.
+type follower func(*positions, ident.ShardID) clock.Seq
 
 // actionTables has the system tables of the actions that a restore resumes.
 var actionTables = map[string]*catalog.Kept{action.UserCreated: catalog.KeptUsers,
 	action.MemberJoined: catalog.KeptMembers, action.MemberLeft: catalog.KeptMembers}
 
-// tables returns the full names of the tables that any version or source follows.
-func (f *follower) tables() (names []string) {
-	for _, v := range slices.Concat([]follower{*f}, f.Past, f.Sources) {
+// flowTables returns the full names of the tables that any version of a flow follows.
+func flowTables(f *flowrun.Definition) (names []string) {
+	for _, v := range f.Versions() {
 		if k := actionTables[v.Action]; k != nil {
 			names = append(names, k.Table().FullName())
 		} else if v.Table.Name != "" {
-			names = append(names, string(v.Table.Namespace)+"."+string(v.Table.Name))
+			names = append(names, v.TableName())
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // followers are the flows and topics of a backup's scope. Those of an increment include the
 // definitions in the history, because a restore can stop before one was dropped.
 type followers struct {
-	at            clock.Seq // of the system shard
-	flows, topics map[int]*follower
-	byTable       map[string][]*follower
+	at      clock.Seq // of the system shard
+	flows   map[int]*flowrun.Definition
+	topics  map[int]*topicdoc.Definition
+	byTable map[string][]follower
+}
+
+func (all *followers) add(tables []string, f follower) {
+	for _, name := range tables {
+		all.byTable[name] = append(all.byTable[name], f)
+	}
 }
 
 // findFollowers reads the definitions. Shipments reuse the result until one changes.
 func (t *taking) findFollowers() (*followers, error) {
-	all := &followers{at: t.To[ident.SystemShard], flows: make(map[int]*follower),
-		topics: make(map[int]*follower), byTable: make(map[string][]*follower)}
+	all := &followers{at: t.To[ident.SystemShard], flows: make(map[int]*flowrun.Definition),
+		topics: make(map[int]*topicdoc.Definition), byTable: make(map[string][]follower)}
 	if cached, ok := t.shippedFollowers.Load(t.Namespace); ok && t.Kind == Log {
 		if changed, err := t.redefinedAfter(cached.(*followers).at); !changed || err != nil {
 			return cached.(*followers), err
 		}
 	}
-	err := errors.Join(t.readFollowers(all, catalog.KeptFlows, all.flows),
-		t.readFollowers(all, catalog.KeptTopics, all.topics))
+	err := errors.Join(eachDefinition(t, catalog.KeptFlows, func(f *flowrun.Definition) {
+		all.flows[f.ID] = f
+		all.add(flowTables(f), func(p *positions, s ident.ShardID) clock.Seq { return p.ofFlow(f, s) })
+	}), eachDefinition(t, catalog.KeptTopics, func(d *topicdoc.Definition) {
+		all.topics[d.ID] = d
+		all.add(d.Tables(), func(p *positions, s ident.ShardID) clock.Seq { return p.ofTopic(d, s) })
+	}))
 	if err == nil && t.Kind == Log {
 		t.shippedFollowers.Store(t.Namespace, all)
 	}
@@ -84,7 +86,9 @@ func (t *taking) redefinedAfter(seq clock.Seq) (bool, error) {
 	return false, nil
 }
 
-func (t *taking) readFollowers(all *followers, k *catalog.Kept, byID map[int]*follower) error {
+// eachDefinition calls do with the flows or topics in the scope of a backup.
+func eachDefinition[T interface{ FullName() string }](t *taking, k *catalog.Kept, do func(*T),
+) error {
 	p, _ := t.view.Partition(k.Table().Partition(ident.SystemShard))
 	spaces := []func() (lo, hi []byte){row.RowSpace}
 	if t.From != nil {
@@ -94,21 +98,16 @@ func (t *taking) readFollowers(all *followers, k *catalog.Kept, byID map[int]*fo
 		lo, hi := space()
 		it := t.view.Scan(p, store.Range{Lo: lo, Hi: hi})
 		for it.Next() {
-			f := new(follower)
+			def := new(T)
 			rec, err := row.ParseRecord(it.Value())
 			if err == nil {
-				err = k.Decode(rec, f)
+				err = k.Decode(rec, def)
 			}
 			if err != nil {
 				return errors.Join(err, it.Close())
 			}
-			ns := string(t.Namespace)
-			if rec.Deleted || ns != "" && f.Namespace != ns && !strings.HasPrefix(f.Name, ns+".") {
-				continue
-			}
-			byID[f.ID] = f
-			for _, name := range f.tables() {
-				all.byTable[name] = append(all.byTable[name], f)
+			if !rec.Deleted && t.hasName((*def).FullName()) {
+				do(def)
 			}
 		}
 		if err := it.Close(); err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -30,7 +30,7 @@ type runBuilder = func(c *feed.Change, s ident.ShardID, depth int, writer, payer
 
 // pendingFlow is a restored flow that follows changes. Its ID is the old one.
 type pendingFlow struct {
-	follower
+	flowrun.Definition
 	build runBuilder
 }
 
@@ -55,27 +55,20 @@ func (s *runSet) findPendingFlows(ctx context.Context) error {
 			"before release 0.5 or CLUSTER UPGRADE, or this program lacks the flows module")
 		return nil
 	}
-	restored := make(map[string]*ddl.Table)
-	for _, t := range s.filled.tables {
-		restored[t.was.FullName()] = t.was
-	}
 	var lost []string
 	for id, flow := range s.byOldID {
-		f := new(pendingFlow)
+		f := &pendingFlow{Definition: flow.Value}
 		text, err := json.Marshal(flow)
-		if err = errors.Join(err, json.Unmarshal(text, &f.follower)); err == nil {
+		if err == nil {
 			f.build, err = module.RunBuilder(ctx, text)
 		}
 		if err != nil {
 			return err
 		}
-		if f.ID = id; flow["state"] != nil { // from release 0.3 or 0.4
-			f.Stopped, _ = flow.object("state")["stopped"].(string)
+		if f.ID = id; s.lacksEvents(&f.Definition) {
+			lost = append(lost, f.FullName())
 		}
-		if s.lacksEvents(&f.follower, restored) {
-			lost = append(lost, f.Namespace+"."+f.Name)
-		}
-		if f.Stopped == "" && len(f.tables()) > 0 {
+		if !f.IsStopped() && len(flowTables(&f.Definition)) > 0 {
 			s.following[id] = f
 		}
 	}
@@ -84,12 +77,12 @@ func (s *runSet) findPendingFlows(ctx context.Context) error {
 }
 
 // lacksEvents reports whether a flow may have had pending events that the restore can't read.
-func (s *runSet) lacksEvents(f *follower, restored map[string]*ddl.Table) bool {
+func (s *runSet) lacksEvents(f *flowrun.Definition) bool {
 	if f.Action != "" {
 		return actionTables[f.Action] == nil || s.links[0].Namespace != ""
 	}
-	was := restored[string(f.Table.Namespace)+"."+string(f.Table.Name)]
-	if was == nil || was.Kind == ddl.StreamTable || f.Stopped != "" {
+	was := s.tables[f.TableName()]
+	if was == nil || was.Kind == ddl.StreamTable || f.IsStopped() {
 		return f.Table.Name != ""
 	}
 	return slices.ContainsFunc(was.ShardsIn(s.oldPositions.layout), func(in ident.ShardID) bool {
@@ -100,9 +93,9 @@ func (s *runSet) lacksEvents(f *follower, restored map[string]*ddl.Table) bool {
 
 // mayBePending reports whether the change of a run is after its flow's position.
 func (s *runSet) mayBePending(id string) bool {
-	r, _ := parseRunID(id)
-	f := s.following[r.flow]
-	return f != nil && s.oldPositions.precede(&f.follower, r)
+	r, _ := flowrun.ParseID(id)
+	f := s.following[r.Flow]
+	return f != nil && s.oldPositions.precede(&f.Definition, r)
 }
 
 // readEnded notes the ended runs and the origins of the changes after the positions.
@@ -115,7 +108,7 @@ func (s *runSet) readEnded() error {
 		oldest[in] = clock.MaxSeq
 		for _, child := range withDescendants(p.layout, in) {
 			for _, f := range s.following {
-				oldest[in] = min(oldest[in], p.ofFlow(&f.follower, child))
+				oldest[in] = min(oldest[in], p.ofFlow(&f.Definition, child))
 			}
 		}
 	}
@@ -166,14 +159,14 @@ func (s *runSet) queuePending(ctx context.Context) error {
 	}
 	p, byTable := s.oldPositions, make(map[string][]*pendingFlow)
 	for _, f := range s.following {
-		for _, name := range f.tables() {
+		for _, name := range flowTables(&f.Definition) {
 			byTable[name] = append(byTable[name], f)
 		}
 	}
 	after := func(was *ddl.Table, owner ident.UserID) clock.Seq {
 		from := clock.MaxSeq
 		for _, f := range byTable[was.FullName()] {
-			from = min(from, p.ofOwner(&f.follower, p.shardOf(was, owner), owner))
+			from = min(from, p.ofOwner(&f.Definition, p.shardOf(was, owner), owner))
 		}
 		return from
 	}
@@ -220,7 +213,7 @@ func (s *runSet) notePending() {
 // pendingRun returns the run of a change in a shard, or nil if it needs none.
 func (s *runSet) pendingRun(f *pendingFlow, c *feed.Change, in ident.ShardID) (*storedRun, error) {
 	o := originOf(s.origins, s.oldPositions.origin(in, c.Seq), c.Seq)
-	if c.Seq <= s.oldPositions.ofOwner(&f.follower, in, c.Owner) {
+	if c.Seq <= s.oldPositions.ofOwner(&f.Definition, in, c.Owner) {
 		return nil, nil
 	}
 	if o.hides(c) {
@@ -230,13 +223,15 @@ func (s *runSet) pendingRun(f *pendingFlow, c *feed.Change, in ident.ShardID) (*
 	if text == nil || err != nil {
 		return nil, err
 	}
-	r := &storedRun{rec: row.Record{Seq: c.Seq}, built: text}
-	if err := json.Unmarshal(text, &r.runHeader); err != nil {
+	r := &storedRun{seq: c.Seq}
+	if err := json.Unmarshal(text, &r.doc); err != nil {
 		return nil, err
 	}
-	_, rest, _ := strings.Cut(r.ID, "-")
-	r.ID, r.Flow, r.Restored.Pending = fmt.Sprintf("%d-%s", f.ID, rest), f.ID, true
-	if s.ended[r.ID] || s.runs[r.ID] != nil || !s.admit(r) {
+	run := &r.doc.Value
+	id, _ := flowrun.ParseID(run.ID)
+	id.Flow = f.ID
+	run.ID, run.Flow, run.Restored = id.String(), f.ID, &flowrun.Restored{Pending: true}
+	if s.ended[run.ID] || s.runs[run.ID] != nil || !s.admit(r) {
 		return nil, nil
 	}
 	return r, nil

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"errors"
-	"hash/fnv"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,38 +10,38 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-const (
-	// positionsName is a document of each shard. A backup appends the shard's number.
-	positionsName = "positions"
-	// lateFlow is how long the leader of a shard may pass changes without knowing of a new definition.
-	lateFlow = 30 * time.Second
-)
-
-// shardPositions is how far flows and topics have come in a shard; see docs/format/flows.md.
-type shardPositions struct {
-	Shards        int // how many the database had; only in backups
+// positionsMark is how a backup stores the flowrun.Positions of a shard, which is also the type to
+// read it with. Its name is flowrun.PositionsName and the shard's number.
+type positionsMark struct {
+	Shards        int // how many the database had
 	Seen          clock.Seq
 	Flows, Topics map[int]clock.Seq
 	Replays       map[int]int
-	Backlogs      map[int]struct {
-		Read   clock.Seq
-		Owners map[uint32]clock.Seq
-	}
+	Backlogs      map[int]backlogMark
 }
 
-// ofTopic returns the seq after which a topic may not have been fed the shard's changes.
-func (p shardPositions) ofTopic(id int) clock.Seq {
-	at, behind := p.Topics[id]
-	if !behind {
-		at = p.Seen
+type backlogMark struct {
+	Read   clock.Seq
+	Owners map[flowrun.OwnerKey]clock.Seq
+}
+
+func markOf(p flowrun.Positions, shards int) positionsMark {
+	mark := positionsMark{shards, p.Seen, p.Flows, p.Topics, p.Replays, nil}
+	if p.Backlogs != nil {
+		mark.Backlogs = make(map[int]backlogMark)
 	}
-	return at
+	for id, b := range p.Backlogs {
+		mark.Backlogs[id] = backlogMark(b)
+	}
+	return mark
 }
 
 // positions has the positions in all shards of the database that made a backup.
@@ -50,13 +49,13 @@ type positions struct {
 	at     time.Time
 	layout keyspace.Layout
 	births map[ident.ShardID]clock.Seq
-	shards map[ident.ShardID]shardPositions
+	shards map[ident.ShardID]flowrun.Positions
 }
 
 func newPositions(a *About, at time.Time) *positions {
 	return &positions{at,
 		keyspace.Layout{Initial: int(a.sharedShard()) - 1, Count: len(a.To) - 2},
-		a.Births, make(map[ident.ShardID]shardPositions)}
+		a.Births, make(map[ident.ShardID]flowrun.Positions)}
 }
 
 // shardOf returns the shard that had an owner's rows.
@@ -76,7 +75,7 @@ func (p *positions) origin(s ident.ShardID, seq clock.Seq) ident.ShardID {
 }
 
 // ofFlow returns the seq after which the changes of a shard may lack their runs.
-func (p *positions) ofFlow(f *follower, s ident.ShardID) clock.Seq {
+func (p *positions) ofFlow(f *flowrun.Definition, s ident.ShardID) clock.Seq {
 	at, behind := p.shards[s].Flows[f.ID]
 	if !behind {
 		at = p.shards[s].Seen
@@ -85,30 +84,28 @@ func (p *positions) ofFlow(f *follower, s ident.ShardID) clock.Seq {
 }
 
 // precede reports whether a flow's position is before the change of one of its runs.
-func (p *positions) precede(f *follower, r runID) bool {
-	return slices.ContainsFunc(withDescendants(p.layout, r.shard), func(s ident.ShardID) bool {
-		return p.origin(s, r.seq) == r.shard && p.ofFlow(f, s) < r.seq
+func (p *positions) precede(f *flowrun.Definition, r flowrun.ID) bool {
+	return slices.ContainsFunc(withDescendants(p.layout, r.Shard), func(s ident.ShardID) bool {
+		return p.origin(s, r.Seq) == r.Shard && p.ofFlow(f, s) < r.Seq
 	})
 }
 
 // ofOwner is ofFlow for the changes of one owner.
-func (p *positions) ofOwner(f *follower, s ident.ShardID, owner ident.UserID) clock.Seq {
+func (p *positions) ofOwner(f *flowrun.Definition, s ident.ShardID, owner ident.UserID) clock.Seq {
 	backlog, ok := p.shards[s].Backlogs[f.ID]
 	if !ok {
 		return p.ofFlow(f, s)
 	}
-	key := fnv.New32a()
-	key.Write([]byte(owner)) // a hash never returns an error
-	if at, lags := backlog.Owners[key.Sum32()]; lags {
+	if at, lags := backlog.Owners[flowrun.KeyOf(owner)]; lags {
 		backlog.Read = min(backlog.Read, at)
 	}
 	return p.rewound(f, s, backlog.Read)
 }
 
 // rewound adjusts a stored position for new versions and replays, as a shard's new leader does.
-func (p *positions) rewound(f *follower, s ident.ShardID, at clock.Seq) clock.Seq {
+func (p *positions) rewound(f *flowrun.Definition, s ident.ShardID, at clock.Seq) clock.Seq {
 	for _, from := range []clock.Seq{f.Begun, f.From} {
-		if p.at.Sub(from.Time()) < lateFlow {
+		if p.at.Sub(from.Time()) < flowrun.LateFlow {
 			at = min(at, from)
 		}
 	}
@@ -141,8 +138,9 @@ func (t *taking) surveyPositions(base *About) (err error) {
 			t.Births[s] = state.Born
 		}
 		if t.From == nil {
-			stored := shardPositions{Shards: len(t.To)}
-			if _, err := catalog.KeptCursors.On(s).Get(t.DB, t.view, positionsName, &stored); err != nil {
+			var stored flowrun.Positions
+			_, err := catalog.KeptCursors.On(s).Get(t.DB, t.view, flowrun.PositionsName, &stored)
+			if err != nil {
 				return err
 			}
 			t.positions.shards[s] = stored
@@ -162,28 +160,29 @@ func (t *taking) pendingFrom(def *ddl.Table, s ident.ShardID) (clock.Seq, error)
 		if t.From != nil {
 			return t.from(s), nil
 		}
-		from = min(from, t.positions.ofFollower(f, s))
+		from = min(from, f(t.positions, s))
 	}
 	return from, nil
 }
 
-// ofFollower returns the position of a flow or topic.
-func (p *positions) ofFollower(f *follower, s ident.ShardID) clock.Seq {
-	if f.Sources == nil {
-		return p.ofFlow(f, s)
+// ofTopic returns the seq after which a topic may not have been fed the changes of a shard.
+func (p *positions) ofTopic(t *topicdoc.Definition, s ident.ShardID) clock.Seq {
+	at, behind := p.shards[s].Topics[t.ID]
+	if !behind {
+		at = p.shards[s].Seen
 	}
 	from := clock.MaxSeq
-	for _, source := range f.Sources {
-		from = min(from, p.rewound(&follower{Begun: source.Begun}, s, p.shards[s].ofTopic(f.ID)))
+	for _, source := range t.Sources {
+		from = min(from, p.rewound(&flowrun.Definition{Begun: source.Begun}, s, at))
 	}
 	return from
 }
 
 // addPositions adds the positions of a shard: in an increment, each version since the base.
 func (f *changeFrame) addPositions(s ident.ShardID) (err error) {
-	k, name := catalog.KeptCursors, positionsName+s.String()
+	k, name := catalog.KeptCursors, flowrun.PositionsName+s.String()
 	if f.From == nil {
-		return f.addMark(name, 1, f.positions.shards[s])
+		return f.addMark(name, 1, markOf(f.positions.shards[s], len(f.To)))
 	}
 	p, changed := f.parts[shardOf{k.Table().ID, s}]
 	if !changed {
@@ -192,16 +191,16 @@ func (f *changeFrame) addPositions(s ident.ShardID) (err error) {
 	changes := table.Table{Part: p}.Changes(f.ctx, f.view, "", f.taking.from(s))
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	for changes.Next() {
-		if nameOf(string(changes.Entry().PK)) != positionsName {
+		if nameOf(string(changes.Entry().PK)) != flowrun.PositionsName {
 			continue
 		}
-		stored := shardPositions{Shards: len(f.To)}
+		var stored flowrun.Positions
 		rec, err := changes.After()
 		if err == nil {
 			err = k.Decode(*rec, &stored)
 		}
 		if err == nil {
-			err = f.addMark(name, rec.Seq, stored)
+			err = f.addMark(name, rec.Seq, markOf(stored, len(f.To)))
 		}
 		if err != nil {
 			return err
@@ -217,16 +216,19 @@ func (c *chain) positions() (*positions, error) {
 	}
 	p := newPositions(&c.last().About, c.as)
 	return p, c.eachMark(func(name string, rec row.Record) error {
-		number, ok := strings.CutPrefix(name, positionsName)
+		number, ok := strings.CutPrefix(name, flowrun.PositionsName)
 		if !ok {
 			return nil
 		}
-		var stored shardPositions
+		var stored struct {
+			Shards int
+			flowrun.Positions
+		}
 		n, err := strconv.Atoi(number)
 		err = errors.Join(err, catalog.KeptRuns.Decode(rec, &stored))
 		for _, s := range p.layout.All() { // a later split has copied them
 			if ancestor(p.layout, s, ident.ShardID(stored.Shards-1)) == ident.ShardID(n) {
-				p.shards[s] = stored
+				p.shards[s] = stored.Positions
 			}
 		}
 		return err

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -14,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -28,7 +28,7 @@ import (
 // Storing the run with each write was rejected: it would double the cost of every step, and the two
 // are often in different shards.
 
-// The names of marks, besides positionsName and those of ended runs; see docs/format/flows.md.
+// The names of marks, besides those of positions and ended runs; see docs/format/flows.md.
 const (
 	// The id of the run, "/" and the step's key follow. The document is the id of the caller, since
 	// a client can send any request id.
@@ -60,26 +60,27 @@ func endedRun(name string) (id string, ok bool) {
 	return id, ok && !strings.Contains(name, "/")
 }
 
-// runNamePrefix returns how the name of a flow of a namespace starts in the JSON of a run.
-func runNamePrefix(ns ident.NamespaceID) []byte {
-	quoted, _ := json.Marshal(ns + ".") // a string always has an encoding
-	return append([]byte(`"name":`), quoted[:len(quoted)-1]...)
-}
-
 // includesRun reports whether a version of a run belongs in the backup. It also notes the
 // unfinished runs that the backup has.
-func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) bool {
+func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) (bool, error) {
 	open := table == catalog.KeptOpenRuns
+	if rec.Deleted && !open {
+		return false, nil
+	}
+	var r flowrun.Run
+	if (t.Namespace != "" || !open) && len(rec.Payload) > 0 { // a tombstone keeps the document
+		if err := table.Decode(*rec, &r); err != nil {
+			return false, err
+		}
+	}
 	switch {
-	case t.Namespace != "" && !bytes.Contains(rec.Payload, runNamePrefix(t.Namespace)):
-		return false // also a tombstone, which keeps the document
-	case rec.Deleted:
-		return open
-	case !open && !bytes.Contains(rec.Payload, []byte(`"parent":"`)):
+	case !t.hasName(r.Name):
+		return false, nil
+	case !open && r.Parent == "":
 		w, err := table.Put(name, struct{}{}, 0) // only a parent needs more than the name
 		rec.Payload = w.Payload
-		return err == nil && t.FlowPositions
-	case open:
+		return t.FlowPositions, err
+	case open && !rec.Deleted:
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.storedRuns == nil {
@@ -87,12 +88,12 @@ func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) 
 		}
 		t.storedRuns[strings.Clone(name)] = true
 	}
-	return true
+	return true, nil
 }
 
 // stepOfRequest splits the id of a request record that a step of a flow may have written.
 func stepOfRequest(id []byte) (caller, run, key []byte, ok bool) {
-	head, rest, ok := bytes.Cut(id, []byte("\x00flow/"))
+	head, rest, ok := bytes.Cut(id, []byte("\x00"+flowrun.RequestPrefix))
 	if !ok {
 		return nil, nil, nil, false
 	}
@@ -101,30 +102,10 @@ func stepOfRequest(id []byte) (caller, run, key []byte, ok bool) {
 	return caller, run, key, ok
 }
 
-// runID is the id of a run, in its parts.
-type runID struct {
-	flow   int
-	shard  ident.ShardID
-	seq    clock.Seq
-	suffix string
-}
-
-func parseRunID(id string) (r runID, ok bool) {
-	parts := append(strings.SplitN(id, "-", 4), "")
-	if len(parts) < 4 {
-		return r, false
-	}
-	flow, ofFlow := strconv.Atoi(parts[0])
-	shard, ofShard := strconv.ParseUint(parts[1], 10, 16)
-	seq, ofSeq := strconv.ParseInt(parts[2], 10, 64)
-	return runID{flow, ident.ShardID(shard), clock.Seq(seq), parts[3]},
-		cmp.Or(ofFlow, ofShard, ofSeq) == nil
-}
-
 // mayResume reports whether a run may be unfinished at a moment that the backup covers.
 func (t *taking) mayResume(id string) bool {
-	r, _ := parseRunID(id)
-	f := t.followers.flows[r.flow]
+	r, _ := flowrun.ParseID(id)
+	f := t.followers.flows[r.Flow]
 	return t.storedRuns[id] ||
 		f != nil && (t.From != nil || t.FlowPositions && t.positions.precede(f, r))
 }
@@ -211,7 +192,7 @@ func (f *changeFrame) addOrigins(s ident.ShardID) error {
 		after = min(after, f.positions.ofFlow(flow, s))
 	}
 	for _, topic := range f.followers.topics {
-		after = min(after, f.positions.ofFollower(topic, s))
+		after = min(after, f.positions.ofTopic(topic, s))
 	}
 	wanted := func(id []byte) bool { // root replaces authors by aliases
 		_, _, _, ofStep := stepOfRequest(id)

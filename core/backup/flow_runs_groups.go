@@ -6,15 +6,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 // adoption returns when the group that has the id of a run's group on this server was created, if
 // that was after the run's event, or else 0. That group gets the rows, but flows would discard runs
 // that are older than it. A run whose group was already dropped in the backup stays as it is.
-func (s *runSet) adoption(ctx context.Context, r *storedRun) (clock.Seq, error) {
-	owner := r.Event.Owner
-	if start, ok := s.oldGroups[owner]; !ok || max(r.Event.Seq, r.Event.Adopted) < start {
+func (s *runSet) adoption(ctx context.Context, e *flowrun.Event) (clock.Seq, error) {
+	owner := e.Owner
+	if start, ok := s.oldGroups[owner]; !ok || max(e.Seq, e.Adopted) < start {
 		return 0, nil
 	}
 	if _, known := s.newGroups[owner]; !known {
@@ -33,7 +34,7 @@ func (s *runSet) adoption(ctx context.Context, r *storedRun) (clock.Seq, error) 
 			s.newGroups[owner] = g.Begun
 		}
 	}
-	if s.newGroups[owner] <= r.Event.Seq {
+	if s.newGroups[owner] <= e.Seq {
 		return 0, nil
 	}
 	return s.newGroups[owner], nil

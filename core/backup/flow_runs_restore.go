@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,9 +14,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/detail"
-	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/records/jsondoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -29,7 +28,6 @@ import (
 // flow appears with all its runs or not at all.
 
 const (
-	pageInfix = "/page/" // between the id of a run and the position of a page of its loop
 	// markSlack is how much older than a run's document a write mark may be and still be kept. The
 	// document accounts for earlier writes, but the clocks of two shards can differ.
 	markSlack = 5 * time.Second
@@ -37,52 +35,21 @@ const (
 	hashDigits = 16
 )
 
-// runHeader has the fields of a run's document that a restore reads.
-type runHeader struct {
-	ID      string
-	Flow    int
-	Version int
-	State   string
-	Parent  string
-	After   string
-	Tool    *struct{}
-	Event   struct {
-		Seq     clock.Seq
-		Owner   ident.UserID
-		Adopted clock.Seq
-	}
-	Steps          []struct{ Name string }
-	Step, Attempts int
-	Since          time.Time
-	Restored       struct {
-		ID      string
-		Written []string
-		Pending bool
-		Labels  bool
-	}
-}
-
-// untried reports whether a restore made the run from a pending change, and it has not begun since.
-func (r *runHeader) untried() bool {
-	return r.Restored.Pending && r.State == "queued" && r.Step == 0 && r.Attempts == 0 &&
-		r.Since.IsZero()
-}
-
 // storedRun is the document of a run or of a page in a backup.
 type storedRun struct {
-	runHeader
-	rec     row.Record
+	doc     jsondoc.Lossless[flowrun.Run]
+	seq     clock.Seq // of the document, or of the pending change that it was made from
 	creator ident.UserID
-	built   json.RawMessage // replaces the payload of rec for the run of a pending change
+	table   string // that its version follows
 }
 
 // runSet holds the runs of one restore.
 type runSet struct {
 	*flowSet
-	byOldID map[int]jsonObject // the definitions, which have their new numbers
+	byOldID map[int]*storedFlow // the definitions, which have their new numbers
 	runs    map[string]*storedRun
 	pages   []*storedRun
-	used    map[int]map[int]jsonObject // the versions that runs need, by the flow's old number
+	used    map[int]map[int]bool // the versions that runs need, by the flow's old number
 
 	marks    map[string][]stepMark // by the id of the run
 	children map[string]*storedRun // the latest that has ended, by the id of its parent
@@ -109,9 +76,9 @@ type stepMark struct {
 }
 
 // restoreRuns writes the runs of the flows, and keeps only the past versions that they need.
-func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) (err error) {
+func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]*storedFlow) (err error) {
 	s := &runSet{flowSet: f, byOldID: byOldID, runs: make(map[string]*storedRun),
-		used: make(map[int]map[int]jsonObject), marks: make(map[string][]stepMark),
+		used: make(map[int]map[int]bool), marks: make(map[string][]stepMark),
 		children: make(map[string]*storedRun), following: make(map[int]*pendingFlow),
 		pendingIn: make(map[string]bool),
 		ended:     make(map[string]bool), newGroups: make(map[ident.UserID]clock.Seq),
@@ -136,13 +103,10 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) (
 		return err
 	}
 	for id, flow := range byOldID {
-		past := slices.DeleteFunc(flow.objects("past"), func(v jsonObject) bool {
-			return s.used[id][v.number("version")] == nil
-		})
-		delete(flow, "past")
-		if delete(flow, "restored_runs"); s.used[id] != nil {
-			flow["past"], flow["restored_runs"] = past, true
-		}
+		def := &flow.Value
+		def.Past = slices.DeleteFunc(def.Past,
+			func(v jsondoc.Lossless[flowrun.Version]) bool { return !s.used[id][v.Value.Number] })
+		def.RestoredRuns = s.used[id] != nil
 	}
 	return s.resumeSchedules()
 }
@@ -150,26 +114,25 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) (
 // resumeSchedules has the schedules continue from their last times. With UNTIL they start now,
 // since the later times have had their runs.
 func (s *runSet) resumeSchedules() error {
-	const prefix = "schedule/"
 	docs, err := s.docs(catalog.KeptCursors)
 	if err != nil {
 		return err
 	}
 	for id, flow := range s.byOldID {
-		if cron, _ := flow["Cron"].(string); cron == "" || s.oldPositions == nil || !s.Until.IsZero() {
-			flow["scheduled"] = s.Now().UTC()
+		if flow.Value.Cron == "" || s.oldPositions == nil || !s.Until.IsZero() {
+			flow.Value.Scheduled = s.Now().UTC()
 			continue
 		}
-		last := jsonObject{"restored_from": id}
-		old := catalog.KeptCursors.Delete(fmt.Sprint(prefix, id), 0)
+		var last jsondoc.Lossless[flowrun.LastTime]
+		old := catalog.KeptCursors.Delete(flowrun.LastTimeName(id), 0)
 		if rec, ok := docs[docKey{pk: string(old.PK)}]; ok {
 			if err := catalog.KeptCursors.Decode(rec, &last); err != nil {
 				return err
 			}
 		}
-		run, _ := last["run"].(string)
-		last["run"], _ = s.newID(run, "")
-		w, err := catalog.KeptCursors.Put(fmt.Sprint(prefix, flow["id"]), last, 0)
+		last.Value.RestoredFrom = cmp.Or(last.Value.RestoredFrom, id)
+		last.Value.Run, _ = s.newID(last.Value.Run, "")
+		w, err := catalog.KeptCursors.Put(flowrun.LastTimeName(flow.Value.ID), last, 0)
 		if err != nil {
 			return err
 		}
@@ -185,17 +148,18 @@ func (s *runSet) readOpen() error {
 		return err
 	}
 	for _, rec := range docs {
-		r := &storedRun{rec: rec}
-		if err := catalog.KeptOpenRuns.Decode(rec, &r.runHeader); err != nil {
+		r := &storedRun{seq: rec.Seq}
+		if err := catalog.KeptOpenRuns.Decode(rec, &r.doc); err != nil {
 			return err
 		}
-		switch {
-		case s.byOldID[r.Flow] == nil:
-		case r.Tool != nil: // the call may have been made since; its parent reports that to the model
-		case strings.Contains(r.ID, pageInfix):
+		run := &r.doc.Value
+		switch _, isPage := flowrun.RunOfPage(run.ID); {
+		case s.byOldID[run.Flow] == nil:
+		case run.Tool != nil: // the call may have been made since; its parent reports that to the model
+		case isPage:
 			s.pages = append(s.pages, r)
 		case s.admit(r):
-			s.runs[r.ID] = r
+			s.runs[run.ID] = r
 		}
 	}
 	return nil
@@ -204,27 +168,24 @@ func (s *runSet) readOpen() error {
 // admit reports whether a run is restored, and notes the version that it needs. A run holds the
 // data of its owner, of its version's creator and of the user that it runs as.
 func (s *runSet) admit(r *storedRun) bool {
-	flow := s.byOldID[r.Flow]
-	versions := append(flow.objects("past"), flow)
-	i := slices.IndexFunc(versions,
-		func(v jsonObject) bool { return v.number("version") == r.Version })
-	gone := s.gone.at(r.Event.Seq)
-	if gone(r.Event.Owner) {
+	run := &r.doc.Value
+	gone := s.gone.at(run.Event.Seq)
+	if gone(run.Event.Owner) {
 		return false
 	}
-	if s.used[r.Flow] == nil {
-		s.used[r.Flow] = make(map[int]jsonObject)
+	if s.used[run.Flow] == nil {
+		s.used[run.Flow] = make(map[int]bool)
 	}
-	if i < 0 { // the version was forgotten before the backup
-		return true
+	for _, v := range s.byOldID[run.Flow].Value.Versions() {
+		if v.Number != run.Version {
+			continue
+		}
+		if v.By == "" || gone(v.As) { // readDefinitions has removed an erased creator
+			return false
+		}
+		r.creator, r.table, s.used[run.Flow][v.Number] = v.By, v.TableName(), true
 	}
-	as, _ := versions[i]["as"].(string)
-	by, _ := versions[i]["by"].(string) // flowSet.read has removed an erased creator
-	if by == "" || gone(ident.UserID(as)) {
-		return false
-	}
-	r.creator, s.used[r.Flow][r.Version] = ident.UserID(by), versions[i]
-	return true
+	return true // also if the version was forgotten before the backup
 }
 
 // eachMark calls do with the marks and ended runs up to the restored moment. It does not collect
@@ -267,18 +228,19 @@ func (s *runSet) addProgress(name string, rec row.Record) error {
 		return s.runs[id] != nil || s.mayBePending(id) && !s.ended[id]
 	}
 	if _, ok := endedRun(name); ok {
-		child := &storedRun{rec: rec}
-		err := catalog.KeptRuns.Decode(rec, &child.runHeader)
-		last := s.children[child.Parent]
-		if child.Tool == nil && unfinished(child.Parent) && (last == nil || last.rec.Seq < rec.Seq) {
-			s.children[child.Parent] = child
+		child := &storedRun{seq: rec.Seq}
+		run := &child.doc.Value
+		err := catalog.KeptRuns.Decode(rec, run)
+		last := s.children[run.Parent]
+		if run.Tool == nil && unfinished(run.Parent) && (last == nil || last.seq < rec.Seq) {
+			s.children[run.Parent] = child
 		}
 		return err
 	}
 	_, step, _ := strings.Cut(strings.Clone(name), "/")
 	id, key, _ := strings.Cut(step, "/")
 	r := s.runs[id]
-	if !unfinished(id) || r != nil && r.rec.Seq.Time().Sub(rec.Seq.Time()) > markSlack {
+	if !unfinished(id) || r != nil && r.seq.Time().Sub(rec.Seq.Time()) > markSlack {
 		return nil
 	}
 	mark := stepMark{key: key, seq: rec.Seq}
@@ -293,127 +255,104 @@ func (s *runSet) addProgress(name string, rec row.Record) error {
 
 // applyMarks notes the steps whose writes are restored, and stores the rows that they returned,
 // unless these name an erased user.
-func (s *runSet) applyMarks(doc jsonObject, r *storedRun) {
-	for _, m := range s.marks[r.ID] {
-		if m.Caller != r.creator {
+func (s *runSet) applyMarks(run *flowrun.Run, creator ident.UserID) {
+	written := slices.Clone(run.Restored.Written)
+	for _, m := range s.marks[run.ID] {
+		if m.Caller != creator {
 			continue
 		}
-		r.Restored.Written = append(r.Restored.Written, m.key)
-		erased := func(text string) bool { return s.gone.at(m.seq)(ident.UserID(text)) }
-		if m.Result != "" && !slices.ContainsFunc(strings.Split(m.Result, `"`), erased) {
-			doc.setOutput("RESULT/"+m.key, map[string]any{
-				"v1":  jsonObject{"k": int(value.JSON), "t": m.Result},
-				"seq": jsonObject{"k": textKind, "t": m.seq.String()}})
+		written = append(written, m.key)
+		if m.Result != "" && (s.gone.none() || !mention.AnyInResult([]byte(m.Result), s.gone.at(m.seq))) {
+			run.SetWriteResult(m.key, m.Result, m.seq)
 		}
 	}
-	slices.Sort(r.Restored.Written)
+	slices.Sort(written)
+	run.Restored.Written = slices.Compact(written)
 }
 
-func (o jsonObject) setOutput(name string, values map[string]any) {
-	if o.object("outputs") == nil {
-		o["outputs"] = map[string]any{}
+// redact applies to a run the erasures since it was stored.
+func (s *runSet) redact(r *storedRun) {
+	if s.gone.none() {
+		return
 	}
-	o.object("outputs")[name] = values
+	run := &r.doc.Value
+	how := flowrun.Redaction{Alias: func(u ident.UserID) string { return s.gone.alias(u, r.seq) }}
+	if _, ofGroup := run.Event.Owner.Group(); ofGroup {
+		if t := s.tables[r.table]; t != nil && t.AuthorColumn() >= 0 {
+			how.AuthorColumn = t.Columns[t.AuthorColumn()].Name
+		}
+	}
+	run.Redact(how)
 }
 
 // newID returns the id and the shard that a run gets. Runs of different shards may come together
 // with the same seq, so the id ends with a hash. A child keeps its hash, by which its parent finds
 // it. The id of a run whose flow is not restored is returned unchanged.
 func (s *runSet) newID(old string, owner ident.UserID) (string, ident.ShardID) {
-	id, _ := parseRunID(old)
-	flow := s.byOldID[id.flow]
+	id, _ := flowrun.ParseID(old)
+	flow := s.byOldID[id.Flow]
 	if flow == nil {
-		return old, id.shard
+		return old, id.Shard
 	}
 	switch layout := s.DB.Layout(); {
-	case id.shard == ident.SystemShard:
-	case id.shard == s.links[0].sharedShard():
-		id.shard = layout.Shared()
+	case id.Shard == ident.SystemShard:
+	case id.Shard == s.links[0].sharedShard():
+		id.Shard = layout.Shared()
 	case owner != "":
-		id.shard = layout.Of(owner)
+		id.Shard = layout.Of(owner)
 	default:
-		id.shard = 1 + (id.shard-1)%ident.ShardID(layout.Initial)
+		id.Shard = 1 + (id.Shard-1)%ident.ShardID(layout.Initial)
 	}
-	if len(id.suffix) != hashDigits {
-		id.suffix = fmt.Sprintf("%x", sha256.Sum256([]byte(old)))[:hashDigits]
+	if len(id.Suffix) != hashDigits {
+		id.Suffix = fmt.Sprintf("%x", sha256.Sum256([]byte(old)))[:hashDigits]
 	}
-	return fmt.Sprintf("%d-%d-%d-%s", flow["id"], id.shard, id.seq, id.suffix), id.shard
-}
-
-func (r *storedRun) object() (jsonObject, error) {
-	if r.built != nil {
-		return parseObject(r.built)
-	}
-	var text json.RawMessage
-	if err := catalog.KeptOpenRuns.Decode(r.rec, &text); err != nil {
-		return nil, err
-	}
-	return parseObject(text)
+	id.Flow = flow.Value.ID
+	return id.String(), id.Shard
 }
 
 // document returns the write that restores a run or one of its pages.
 func (s *runSet) document(ctx context.Context, r, of *storedRun) (
 	w writeset.Write, shard ident.ShardID, err error,
 ) {
-	doc, err := r.object()
-	if err != nil {
-		return w, 0, err
+	r = new(*r) // the pages of a run need its old id
+	run, main := &r.doc.Value, &of.doc.Value
+	before := cmp.Or(run.Restored, &flowrun.Restored{})
+	run.Restored = &flowrun.Restored{ID: main.ID, At: s.Now().UTC(), Written: before.Written,
+		Pending: before.Pending, Labels: s.filled.history != nil && (before.ID == "" || before.Labels)}
+	if main.Restored != nil {
+		run.Restored.ID = cmp.Or(main.Restored.ID, main.ID)
 	}
-	id, shard := s.newID(of.ID, of.Event.Owner)
-	id += strings.TrimPrefix(r.ID, of.ID)
-	doc["id"], doc["flow"] = id, s.byOldID[r.Flow]["id"]
-	if event := doc.object("event"); event != nil {
-		event["shard"] = shard
-		if seq, err := s.adoption(ctx, of); err != nil {
-			return w, 0, err
-		} else if seq != 0 {
-			event["adopted"] = seq
-		}
+	s.applyMarks(run, r.creator)
+	s.redact(r)
+	if child := s.children[run.ID]; child != nil {
+		s.redact(child)
+		ended, result := &child.doc.Value, flowrun.Record{}
+		maps.Copy(result, ended.Outcome())
+		run.SetOutput(flowrun.ChildOutput(ended.ID, ended.State), result)
+		run.AddErased(ended.Erased...)
 	}
-	if r.Parent != "" {
-		doc["parent"], _ = s.newID(r.Parent, r.Event.Owner)
+	if run.Round != nil && run.State != flowrun.Failed {
+		s.notef("warning: a round of flow %s was under way, and becomes a dead letter", run.Name)
 	}
-	if r.After != "" {
-		doc["after"], _ = s.newID(r.After, r.Event.Owner)
-	}
-	held := r.untried() && !s.Until.IsZero()
-	if held || r.built != nil {
-		s.pending, s.pendingIn[fmt.Sprint(doc["name"])] = s.pending+1, true
+	held := run.Untried() && run.State == flowrun.Queued && !s.Until.IsZero()
+	if isNew := before.Pending && before.ID == ""; held || isNew {
+		s.pending, s.pendingIn[run.Name] = s.pending+1, true
 	}
 	if held {
 		// It ends before the restore, or ON ACTION 'flow' would report a failure.
-		doc["state"], doc["error"], doc["ended"] = "failed", heldError, s.Now().UTC().Add(-time.Second)
+		run.State, run.Error, run.Ended = flowrun.Failed, heldError, s.Now().UTC().Add(-time.Second)
 	}
-	if doc["round"] != nil && r.State != "failed" {
-		s.notef("warning: a round of flow %s was under way, and becomes a dead letter", doc["name"])
-	}
-	s.applyMarks(doc, r)
-	doc["restored"] = jsonObject{"id": cmp.Or(of.Restored.ID, of.ID), "at": s.Now().UTC(),
-		"written": slices.Compact(r.Restored.Written), "pending": r.Restored.Pending,
-		"labels": s.filled.history != nil && (r.Restored.ID == "" || r.Restored.Labels)}
-	if child := s.children[r.ID]; child != nil {
-		if err := addChildResult(doc, child); err != nil {
-			return w, 0, err
-		}
-	}
-	s.redactRun(doc, r)
-	w, err = catalog.KeptOpenRuns.Put(id, doc, 0)
-	return w, shard, err
-}
-
-// addChildResult stores the result of an ended child among the outputs of its parent.
-func addChildResult(parent jsonObject, child *storedRun) error {
-	doc, err := child.object()
+	adopted, err := s.adoption(ctx, &main.Event)
 	if err != nil {
-		return err
+		return w, 0, err
 	}
-	result := map[string]any{}
-	if n := len(child.Steps); n > 0 {
-		maps.Copy(result, doc.object("outputs").object(child.Steps[n-1].Name))
-	}
-	hash := child.ID[strings.LastIndexByte(child.ID, '-')+1:]
-	parent.setOutput(child.State+"/"+hash, result)
-	return nil
+	id, shard := s.newID(main.ID, main.Event.Owner)
+	run.ID, run.Flow = id+strings.TrimPrefix(run.ID, main.ID), s.byOldID[run.Flow].Value.ID
+	run.Event.Shard, run.Event.Adopted = shard, cmp.Or(adopted, run.Event.Adopted)
+	run.Parent, _ = s.newID(run.Parent, run.Event.Owner)
+	run.After, _ = s.newID(run.After, run.Event.Owner)
+	w, err = catalog.KeptOpenRuns.Put(run.ID, r.doc, 0)
+	return w, shard, err
 }
 
 // runBytesAtOnce is the size at which a command with runs ends.
@@ -422,7 +361,7 @@ const runBytesAtOnce = 1 << 20
 // write stores the runs, and then their pages: a page without its run would be removed.
 func (s *runSet) write(ctx context.Context) error {
 	for _, r := range append(slices.Collect(maps.Values(s.runs)), s.pages...) {
-		if id, _, _ := strings.Cut(r.ID, pageInfix); s.runs[id] != nil {
+		if id, _ := flowrun.RunOfPage(r.doc.Value.ID); s.runs[id] != nil {
 			if err := s.put(ctx, r, s.runs[id]); err != nil {
 				return err
 			}
@@ -463,101 +402,4 @@ func (s *runSet) flush(ctx context.Context, shard ident.ShardID) error {
 		return nil
 	}
 	return err
-}
-
-// redactRun replaces the ids of users who were erased after a run was stored, as ERASE USER does:
-// in values that are exactly the id. A displayed text that contains one is removed as a whole.
-// A row can name another user as its author only in a group.
-func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
-	if s.gone.none() {
-		return
-	}
-	alias := func(text string) string {
-		if e := s.gone.last(ident.UserID(text)); e != nil && r.rec.Seq <= e.UpTo() {
-			return e.Author()
-		}
-		return text
-	}
-	event := doc.object("event")
-	rows := []jsonObject{event.object("about")}
-	if _, ofGroup := r.Event.Owner.Group(); ofGroup {
-		rows = append(rows, event.object("new"), event.object("old"))
-	}
-	for name := range doc.object("outputs") {
-		rows = append(rows, doc.object("outputs").object(name))
-	}
-	for _, l := range doc.objects("loops") {
-		rows = append(rows, l.objects("rows")...)
-	}
-	held := make(map[string]bool) // the run's values, from which it has built its texts
-	for _, values := range rows {
-		for column := range values {
-			cell := values.object(column)
-			if text, ok := cell["t"].(string); ok && cell.number("k") == textKind {
-				cell["t"], held[text] = alias(text), true
-			}
-		}
-	}
-	if text, ok := doc["error"].(string); ok {
-		marks, _ := doc["error_marks"].(string)
-		if doc["error"] = redactText(text, detail.Marks(marks), alias, held); doc["error"] != text {
-			delete(doc, "error_marks")
-		}
-	}
-	for _, step := range doc.objects("steps") {
-		input, _ := step["input"].([]any)
-		kinds, _ := step["kinds"].([]any)
-		for i := range input {
-			if text, ok := input[i].(string); ok && (i >= len(kinds) || kinds[i] != "other") {
-				input[i] = redactText(text, "", alias, held)
-			}
-		}
-	}
-}
-
-// textKind is the kind of a run's values of type TEXT.
-const textKind = int(value.Text)
-
-// redactText returns the alias of a text that is an erased id. It removes a text that has one as a
-// word that is held, or where the server's messages name a user.
-func redactText(
-	text string, marks detail.Marks, alias func(string) string, held map[string]bool,
-) string {
-	if name := alias(text); name != text {
-		return name
-	}
-	for _, word := range strings.FieldsFunc(text, func(c rune) bool {
-		return strings.ContainsRune(" \t\n\"'`,;()[]{}=", c)
-	}) {
-		for _, id := range []string{word, strings.TrimRight(word, ".:!?")} {
-			if alias(id) != id && (held[id] || marks.Names(text, ident.UserID(id))) {
-				return phrase.Removed
-			}
-		}
-	}
-	return text
-}
-
-// object returns a member that is an object, or nil.
-func (o jsonObject) object(name string) jsonObject {
-	member, _ := o[name].(map[string]any)
-	return member
-}
-
-// objects returns the objects in a member that is a list.
-func (o jsonObject) objects(name string) (list []jsonObject) {
-	all, _ := o[name].([]any)
-	for _, member := range all {
-		if member, ok := member.(map[string]any); ok {
-			list = append(list, member)
-		}
-	}
-	return list
-}
-
-// number returns a member that was read as an integer, or 0.
-func (o jsonObject) number(name string) int {
-	text, _ := o[name].(json.Number)
-	n, _ := text.Int64() // 0 for anything else
-	return int(n)
 }

@@ -1,13 +1,11 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -16,7 +14,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/records/jsondoc"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -26,34 +28,43 @@ import (
 //
 // A namespace restored under another name gets none of them. Their statements name the original
 // tables, and a second copy would call every webhook twice.
-//
-// The module flows defines these documents and imports this one, so they are edited as plain JSON;
-// see docs/format/flows.md and docs/format/topics.md.
 
-// jsonObject is a document whose unknown fields are kept.
-type jsonObject map[string]any
+type (
+	storedFlow  = jsondoc.Lossless[flowrun.Definition]
+	storedTopic = jsondoc.Lossless[topicdoc.Definition]
+)
 
 // flowSet holds the flows and topics of one restore.
 type flowSet struct {
 	*restoring
-	filled        *filling
-	schedules     []writeset.Write      // their last times
-	flows, topics map[string]jsonObject // by name
-	topicIDs      map[int]int           // the new number for each old one
+	filled    *filling
+	tables    map[string]*ddl.Table   // as they were, by full name
+	schedules []writeset.Write        // their last times
+	flows     map[string]*storedFlow  // by name
+	topics    map[string]*storedTopic // by name
+	topicIDs  map[int]int             // the new number for each old one
 }
 
 // prepare reads and adapts the definitions.
 func (f *flowSet) prepare(ctx context.Context) (err error) {
-	if f.flows, err = f.read(catalog.KeptFlows, "flows"); err != nil {
+	f.tables = make(map[string]*ddl.Table)
+	for _, t := range f.filled.tables {
+		def := *t.was
+		if later := f.filled.authors.columns[t]; def.Author == 0 && len(later) > 0 {
+			def.Author = later[0]
+		}
+		f.tables[def.FullName()] = &def
+	}
+	if f.flows, err = readDefinitions[storedFlow](f, catalog.KeptFlows, "flows"); err != nil {
 		return err
 	}
-	if f.topics, err = f.read(catalog.KeptTopics, "topics"); err != nil {
+	if f.topics, err = readDefinitions[storedTopic](f, catalog.KeptTopics, "topics"); err != nil {
 		return err
 	}
 	if len(f.flows) > 0 {
-		byOldID := make(map[int]jsonObject)
+		byOldID := make(map[int]*storedFlow)
 		for _, flow := range f.flows {
-			byOldID[flow.number("id")] = flow
+			byOldID[flow.Value.ID] = flow
 		}
 		if err := f.prepareFlows(ctx); err != nil {
 			return err
@@ -74,34 +85,34 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 	return f.writePositions(ctx)
 }
 
-// read returns the definitions that are restored, and names the others.
-func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, error) {
+// readDefinitions returns the definitions that are restored, and names the others.
+func readDefinitions[T any](f *flowSet, k *catalog.Kept, noun string) (map[string]*T, error) {
 	docs, err := f.docs(k)
 	if err != nil {
 		return nil, err
 	}
-	all := make(map[string]jsonObject)
+	all := make(map[string]*T)
 	var renamed, taken, ofErased, ofDropped []string
 	for key, rec := range docs {
 		name := nameOf(key.pk)
-		if ns := f.Scope.Namespace; ns != "" && !strings.HasPrefix(name, string(ns)+".") {
+		if !f.Scope.hasName(name) {
 			continue
 		}
 		var text json.RawMessage
-		var creator struct{ By ident.UserID }
-		if err := k.Decode(rec, &text); err != nil {
-			return nil, err
+		var flow flowrun.Definition // stays empty for a topic, which outlives its creator
+		if err = k.Decode(rec, &text); err == nil && k == catalog.KeptFlows {
+			err = k.Decode(rec, &flow)
 		}
-		if err := k.Decode(rec, &creator); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		seq, err := f.Get(k, name, new(struct{}))
 		switch gone := f.gone.at(rec.Seq); {
 		case err != nil:
 			return nil, err
-		case k == catalog.KeptFlows && gone(creator.By) && f.gone.erased.Last(creator.By) == nil:
+		case gone(flow.By) && f.gone.erased.Last(flow.By) == nil:
 			ofDropped = append(ofDropped, name)
-		case k == catalog.KeptFlows && gone(creator.By):
+		case gone(flow.By):
 			ofErased = append(ofErased, name)
 		case f.As != "" && f.As != f.Scope.Namespace:
 			renamed = append(renamed, name)
@@ -111,8 +122,9 @@ func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, err
 			if text, _, err = cleanup.Unsign(text, gone); err != nil {
 				return nil, err
 			}
-			if all[name], err = parseObject(text); err != nil {
-				return nil, err
+			all[name] = new(T)
+			if err := json.Unmarshal(text, all[name]); err != nil {
+				return nil, fault.Wrap(fault.Corruption, err, "decode %s in the backup", name)
 			}
 		}
 	}
@@ -126,42 +138,14 @@ func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, err
 	return all, nil
 }
 
-func parseObject(text []byte) (doc jsonObject, err error) {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	if err := d.Decode(&doc); err != nil || doc == nil {
-		return nil, fault.Wrap(fault.Corruption, err, "decode a flow or topic in the backup")
-	}
-	return doc, nil
-}
-
-// field decodes a field into dst, which it leaves alone if there is none.
-func (o jsonObject) field(name string, dst any) error {
-	text, err := json.Marshal(o[name])
-	if err == nil {
-		err = json.Unmarshal(text, dst)
-	}
-	if err != nil {
-		return fault.Wrap(fault.Corruption, err, "decode field %s of a flow or topic in the backup",
-			name)
-	}
-	return nil
-}
-
-// sources returns the sources of a topic, for editing.
-func (o jsonObject) sources() []jsonObject { return o.objects("sources") }
-
-// lowestID returns a number that no flow, topic or source of this server exceeds. New numbers are
-// also ahead of the seconds since the epoch.
+// lowestID returns a number that no flow, or no topic or source, of this server exceeds. New
+// numbers are also ahead of the seconds since the epoch.
 func (f *flowSet) lowestID(k *catalog.Kept) (int, error) {
 	id := int(f.Clock.Now().Time().Unix() - clock.Epoch.Unix())
 	v := f.DB.View()
 	defer v.Release()
 	err := k.Each(f.DB, v, func(decode func(any) error) error {
-		var def struct {
-			ID      int
-			Sources []struct{ ID int }
-		}
+		var def topicdoc.Definition // a flow has its number in the same member
 		err := decode(&def)
 		id = max(id, def.ID)
 		for _, s := range def.Sources {
@@ -175,30 +159,29 @@ func (f *flowSet) lowestID(k *catalog.Kept) (int, error) {
 func (f *flowSet) prepareFlows(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(f.flows))
 	err := system.Retry(ctx, func() error {
-		const counter = "last_flow"
 		lowest, err := f.lowestID(catalog.KeptFlows)
 		if err != nil {
 			return err
 		}
 		var last int
-		seq, err := f.Get(catalog.KeptCursors, counter, &last)
+		seq, err := f.Get(catalog.KeptCursors, flowrun.LastFlowName, &last)
 		if err != nil {
 			return err
 		}
 		last = max(last, lowest)
 		for _, name := range names {
 			last++
-			f.flows[name]["id"] = last
+			f.flows[name].Value.ID = last
 		}
-		return f.Tables.Put(ctx, catalog.KeptCursors, counter, last, seq)
+		return f.Tables.Put(ctx, catalog.KeptCursors, flowrun.LastFlowName, last, seq)
 	})
 	if err != nil {
 		return err
 	}
 	var orphans []string
 	for _, name := range names {
-		by, _ := f.flows[name]["by"].(string)
-		account, _, err := f.Owners.Accounts.Account(ident.UserID(by))
+		by := f.flows[name].Value.By
+		account, _, err := f.Owners.Accounts.Account(by)
 		if err != nil {
 			return err
 		}
@@ -219,10 +202,7 @@ func (f *flowSet) resealSecrets(ctx context.Context) error {
 	}
 	var locked []string
 	for name, flow := range f.flows {
-		var secrets map[string][]byte
-		if err := flow.field("secrets", &secrets); err != nil {
-			return err
-		}
+		secrets := flow.Value.Secrets
 		for secret, sealed := range secrets {
 			label := "flow:" + name + "/" + secret
 			text, ok := unseal(append(keys, f.Storages.Key), sealed, label)
@@ -231,7 +211,6 @@ func (f *flowSet) resealSecrets(ctx context.Context) error {
 			} else if secrets[secret], err = f.Storages.Seal(text, label); err != nil {
 				return err
 			}
-			flow["secrets"] = secrets
 		}
 	}
 	f.noteNames("these secrets were encrypted with a different storage.credentials_key, so set "+
@@ -251,36 +230,29 @@ func unseal(keys []string, sealed []byte, label string) (text string, ok bool) {
 func (f *flowSet) renumberTopics(ctx context.Context) error {
 	oldIDs := make(map[string]int)
 	for name, topic := range f.topics {
-		var id int
-		if err := topic.field("id", &id); err != nil {
-			return err
-		}
-		oldIDs[name] = id
+		oldIDs[name] = topic.Value.ID
 	}
 	f.topicIDs = make(map[int]int)
 	return system.Retry(ctx, func() error {
-		const counter = "numbers"
 		lowest, err := f.lowestID(catalog.KeptTopics)
 		if err != nil {
 			return err
 		}
-		var n struct {
-			Last int `json:"last"`
-		}
-		seq, err := f.Get(catalog.KeptTopicEnds, counter, &n)
+		var n topicdoc.Numbers
+		seq, err := f.Get(catalog.KeptTopicEnds, topicdoc.NumbersName, &n)
 		if err != nil {
 			return err
 		}
 		n.Last = max(n.Last, lowest)
 		for name, topic := range f.topics {
 			n.Last++
-			topic["id"], f.topicIDs[oldIDs[name]] = n.Last, n.Last
-			for _, source := range topic.sources() {
+			topic.Value.ID, f.topicIDs[oldIDs[name]] = n.Last, n.Last
+			for i := range topic.Value.Sources {
 				n.Last++
-				source["id"] = n.Last
+				topic.Value.Sources[i].ID = n.Last
 			}
 		}
-		return f.Tables.Put(ctx, catalog.KeptTopicEnds, counter, n, seq)
+		return f.Tables.Put(ctx, catalog.KeptTopicEnds, topicdoc.NumbersName, n, seq)
 	})
 }
 
@@ -303,13 +275,16 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 			if !ok || !restored || k == catalog.KeptTopicEnds && rest != "" {
 				continue
 			}
-			var doc map[string]json.RawMessage
-			if err := k.Decode(rec, &doc); err != nil {
+			var doc any = new(json.RawMessage)
+			var group jsondoc.Lossless[topicdoc.Group]
+			if k == catalog.KeptTopicGroups {
+				doc = &group
+			}
+			if err := k.Decode(rec, doc); err != nil {
 				return err
 			}
-			delete(doc, "open") // without messages, or the group would exist
-			delete(doc, "claims")
-			w, err := k.Put(fmt.Sprintf("%010d/%03d/%s", id, partition, rest), doc, 0)
+			group.Value.Open, group.Value.Claims = nil, nil // without messages, or it would exist
+			w, err := k.Put(topicdoc.Prefix(id, partition)+rest, doc, 0)
 			if err != nil {
 				return err
 			}
@@ -329,13 +304,10 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 func (f *flowSet) definitions(context.Context) (writes []writeset.Write, err error) {
 	now, writes := f.Clock.Now(), slices.Clone(f.schedules)
 	for name, flow := range f.flows {
-		flow["begun"], flow["from"] = now, now
-		for _, replay := range []string{"replay", "replayed", "replayed_at"} {
-			delete(flow, replay)
-		}
-		past, _ := flow["past"].([]jsonObject) // those that restored runs need
-		for _, version := range past {
-			version["from"] = now
+		def := &flow.Value
+		def.Begun, def.Replay, def.Replayed, def.ReplayedAt = now, 0, 0, 0
+		for _, v := range def.Versions() {
+			v.From = now
 		}
 		w, err := catalog.KeptFlows.Put(name, flow, 0)
 		if err != nil {
@@ -344,8 +316,8 @@ func (f *flowSet) definitions(context.Context) (writes []writeset.Write, err err
 		writes = append(writes, w)
 	}
 	for name, topic := range f.topics {
-		for _, source := range topic.sources() {
-			source["begun"] = now
+		for i := range topic.Value.Sources {
+			topic.Value.Sources[i].Begun = now
 		}
 		w, err := catalog.KeptTopics.Put(name, topic, 0)
 		if err != nil {

@@ -72,6 +72,16 @@ func (g gone) at(seq clock.Seq) func(ident.UserID) bool {
 	return func(u ident.UserID) bool { return u != "" && seq <= g.upTo(u) }
 }
 
+// alias returns the name that replaces an id in data written at seq, or "" if the id stays.
+func (g gone) alias(u ident.UserID, seq clock.Seq) string {
+	if e := g.erased.Covering(u, seq); e != nil {
+		return e.Author()
+	} else if reused, ok := g.reused[u]; ok && seq <= reused {
+		return idReuse(reused).Author()
+	}
+	return ""
+}
+
 func (g gone) none() bool { return len(g.erased.Erased) == 0 && len(g.reused) == 0 }
 
 // findGoneUsers completes r.gone for a restore that is not a trial. Reused ids count only if the

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"path"
@@ -179,9 +178,9 @@ func (h *history) putNotes(k *catalog.Kept, s ident.ShardID, notes []tableNote) 
 
 // hideOtherTable removes the name of another namespace's table from the note of a label.
 func (t *taking) hideOtherTable(name string, rec *row.Record) error {
-	return editDocument(catalog.KeptLabels, name, rec, func(doc jsonFields) {
-		if doc["table"] != nil && !bytes.HasPrefix(doc["name"], []byte(`"`+t.Namespace+".")) {
-			doc["name"] = []byte(`"of another namespace"`)
+	return editDocument(catalog.KeptLabels, name, rec, func(n *labels.Note) {
+		if n.Table != 0 && !t.hasName(n.Name) {
+			n.Name = "of another namespace"
 		}
 	})
 }

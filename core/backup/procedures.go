@@ -3,11 +3,14 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -81,45 +84,49 @@ func (p *procedureSet) prepare() error {
 // requireDefinitions is requireReleases for the procedures and flows in the scope of the restore.
 func (r *restoring) requireDefinitions(ctx context.Context) error {
 	var params []ast.ProcedureParam
-	for _, k := range []*catalog.Kept{catalog.KeptProcedures, catalog.KeptFlows} {
-		docs, err := r.docs(k)
-		if err != nil {
-			return err
+	err := eachInScope(r, catalog.KeptProcedures, func(d *procedure.Definition) error {
+		program, err := d.Compile()
+		if err == nil {
+			params = append(params, program.Params...)
 		}
-		for _, rec := range docs {
-			var d struct {
-				procedure.Definition // of which a flow has only the names
-				ast.FlowSource
-				Past           []ast.FlowSource
-				StreamInterval int64 `json:"stream_interval"`
-			}
-			if err := k.Decode(rec, &d); err != nil {
-				return err
-			}
-			if ns := r.Scope.Namespace; ns != "" && d.Namespace != ns {
-				continue
-			}
-			if d.StreamInterval != 0 {
-				err := upgrade.Release06.Require(ctx, r.Tables, "the flow option stream_interval")
-				if err != nil {
-					return err
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	err = eachInScope(r, catalog.KeptFlows, func(f *flowrun.Definition) error {
+		for _, v := range f.Versions() {
+			var signature ast.FlowSignature
+			if v.Signature != nil {
+				if err := json.Unmarshal(v.Signature, &signature); err != nil {
+					return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.FullName())
 				}
 			}
-			if k == catalog.KeptProcedures {
-				program, err := d.Compile()
-				if err != nil {
-					return err
-				}
-				params = append(params, program.Params...)
-			}
-			for _, version := range append(d.Past, d.FlowSource) {
-				if version.Signature != nil {
-					params = append(params, version.Signature.Params...)
-				}
+			params = append(params, signature.Params...)
+		}
+		if f.StreamInterval == 0 {
+			return nil
+		}
+		return upgrade.Release06.Require(ctx, r.Tables, "the flow option stream_interval")
+	})
+	if err != nil {
+		return err
+	}
+	return procedure.RequireRelease(ctx, r.Tables, params)
+}
+
+// eachInScope calls do with the backup's definitions whose names are in the scope of the restore.
+func eachInScope[T any](r *restoring, k *catalog.Kept, do func(*T) error) error {
+	docs, err := r.docs(k)
+	for key, rec := range docs {
+		if err == nil && r.Scope.hasName(nameOf(key.pk)) {
+			def := new(T)
+			if err = k.Decode(rec, def); err == nil {
+				err = do(def)
 			}
 		}
 	}
-	return procedure.RequireRelease(ctx, r.Tables, params)
+	return err
 }
 
 // restrictCopy is restrictCopies for a procedure. One that was replaced or dropped keeps no grant,

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -81,7 +82,8 @@ func (t *taking) firstRestore() (_ clock.Seq, err error) {
 func (t *taking) addRequests(restoredAt clock.Seq) error {
 	// Steps of flows have write marks, and a record without a statement number only names a writer.
 	fromClient := func(id []byte) bool {
-		return !bytes.Contains(id, []byte("\x00flow/")) && !bytes.Contains(id, []byte("\x00\x00\x00"))
+		return !bytes.Contains(id, []byte("\x00"+flowrun.RequestPrefix)) &&
+			!bytes.Contains(id, []byte("\x00\x00\x00"))
 	}
 	layout, isErased := t.view.Layout(), gone{erased: t.erased}.inRequest()
 	for _, s := range layout.All() {

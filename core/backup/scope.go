@@ -2,10 +2,13 @@ package backup
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
+	"github.com/kalamdb/kalamdb-go/internal/records/jsondoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -20,6 +23,11 @@ func (s Scope) hasKind(k *storedstate.Kind) bool {
 		return k.Backup >= storedstate.NamespaceBackup
 	}
 	return k.Backup >= storedstate.DatabaseBackup
+}
+
+// hasName reports whether a full name, such as a flow's, is in the scope's namespace.
+func (s Scope) hasName(name string) bool {
+	return s.Namespace == "" || strings.HasPrefix(name, string(s.Namespace)+".")
 }
 
 // backsUp is hasKind for one backup, which may lack the runs of flows.
@@ -69,14 +77,15 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return t.Scope == Scope{}, nil
 	case !t.backsUp(k) || t.excludes(owner):
 		return false, nil
-	case k.Table == catalog.KeptCursors && name == positionsName: // see addPositions
+	case k.Table == catalog.KeptCursors && name == flowrun.PositionsName: // see addPositions
 		return false, nil
 	case k.Erasure == storedstate.EraseMessages && !t.FlowPositions: // no restore would read them
 		return false, nil
 	case k.Owner == storedstate.EventOwner:
-		return t.includesRun(k.Table, name, rec), nil
+		return t.includesRun(k.Table, name, rec)
 	case k.Sealed != storedstate.NoSecrets && k.Restore.Reason != "":
-		return true, editDocument(k.Table, name, rec, func(doc jsonFields) { delete(doc, k.Sealed) })
+		return true, editDocument(k.Table, name, rec,
+			func(doc *map[string]json.RawMessage) { delete(*doc, k.Sealed) })
 	case t.Namespace != "" && k.Table == catalog.KeptLabels:
 		return true, t.hideOtherTable(name, rec)
 	case t.Namespace == "" || k.Owner == storedstate.Server || k.Owner.InKey():
@@ -92,14 +101,13 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 	return namespace == t.Namespace, err
 }
 
-type jsonFields map[string]json.RawMessage
-
-func editDocument(k *catalog.Kept, name string, rec *row.Record, edit func(jsonFields)) error {
-	var doc jsonFields
+// editDocument replaces the payload of a document. Members that T does not declare are preserved.
+func editDocument[T any](k *catalog.Kept, name string, rec *row.Record, edit func(*T)) error {
+	var doc jsondoc.Lossless[T]
 	if err := k.Decode(*rec, &doc); err != nil {
 		return err
 	}
-	edit(doc)
+	edit(&doc.Value)
 	w, err := k.Put(name, doc, 0)
 	rec.Payload = w.Payload
 	return err

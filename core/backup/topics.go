@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -36,16 +37,9 @@ func (f *flowSet) restoreMessages(ctx context.Context) (err error) {
 			"program lacks the flows module")
 		return err
 	}
-	b := &topics.Backup{IDs: f.topicIDs, Layout: p.layout, Tables: make(map[string]*ddl.Table),
+	b := &topics.Backup{IDs: f.topicIDs, Layout: p.layout, Tables: f.tables,
 		Hold: !f.Until.IsZero(), Read: f.eachTopicDocument, Notef: f.notef}
-	for _, t := range f.filled.tables {
-		def := *t.was
-		if later := f.filled.authors.columns[t]; def.Author == 0 && len(later) > 0 {
-			def.Author = later[0]
-		}
-		b.Tables[def.FullName()] = &def
-	}
-	b.Pending = func(do func(*feed.Change) error) error { return f.eachUnfed(p, b.Tables, do) }
+	b.Pending = func(do func(*feed.Change) error) error { return f.eachUnfed(p, do) }
 	b.Write = func(k *catalog.Kept, s ident.ShardID, writes []writeset.Write) error {
 		return f.writeDocuments(ctx, k, s, writes)
 	}
@@ -59,14 +53,7 @@ func (f *flowSet) restoreMessages(ctx context.Context) (err error) {
 	}
 	before := f.gone
 	if !before.none() {
-		b.Alias = func(author ident.UserID, seq clock.Seq) string {
-			if e := before.erased.Covering(author, seq); e != nil {
-				return e.Author()
-			} else if before.at(seq)(author) {
-				return before.last(author).Author()
-			}
-			return ""
-		}
+		b.Alias = before.alias
 	}
 	if err := module.Restore(ctx, b); err != nil {
 		return err
@@ -81,23 +68,21 @@ func (f *flowSet) restoreMessages(ctx context.Context) (err error) {
 
 // eachUnfed calls do with the changes after the topics' positions, and names the topics for which
 // the restore does not have them all.
-func (f *flowSet) eachUnfed(p *positions, tables map[string]*ddl.Table,
-	do func(*feed.Change) error,
-) error {
-	byTable := make(map[string][]*follower)
+func (f *flowSet) eachUnfed(p *positions, do func(*feed.Change) error) error {
+	byTable := make(map[string][]*topicdoc.Definition)
 	var incomplete []string
 	err := f.eachTopicDocument(catalog.KeptTopics, func(name string, decode func(any) error) error {
-		topic := new(follower)
+		topic := new(topicdoc.Definition)
 		if err := decode(topic); err != nil || f.topics[name] == nil {
 			return err
 		}
-		for _, source := range topic.tables() {
+		for _, source := range topic.Tables() {
 			byTable[source] = append(byTable[source], topic)
-			was := tables[source]
+			was := f.tables[source]
 			if was == nil || was.Kind == ddl.StreamTable ||
 				slices.ContainsFunc(was.ShardsIn(p.layout), func(s ident.ShardID) bool {
 					_, lags := p.shards[s].Topics[topic.ID]
-					return lags && p.ofFollower(topic, s) < f.filled.historyFrom(was)
+					return lags && p.ofTopic(topic, s) < f.filled.historyFrom(was)
 				}) {
 				incomplete = append(incomplete, name+" ("+source+")")
 			}
@@ -112,7 +97,7 @@ func (f *flowSet) eachUnfed(p *positions, tables map[string]*ddl.Table,
 	return f.filled.eachPending(func(was *ddl.Table, owner ident.UserID) clock.Seq {
 		after := clock.MaxSeq
 		for _, topic := range byTable[was.FullName()] {
-			after = min(after, p.ofFollower(topic, p.shardOf(was, owner)))
+			after = min(after, p.ofTopic(topic, p.shardOf(was, owner)))
 		}
 		return after
 	}, func(was *ddl.Table, c *feed.Change) error {

@@ -4,6 +4,7 @@ package topicdoc
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -16,6 +17,17 @@ type Definition struct {
 	ID      int      `json:"id"`
 	Name    string   `json:"name"` // with its namespace
 	Sources []Source `json:"sources,omitempty"`
+}
+
+// FullName returns "namespace.name".
+func (d Definition) FullName() string { return d.Name }
+
+// Tables returns the sorted full names of the sources' tables.
+func (d *Definition) Tables() (names []string) {
+	for _, s := range d.Sources {
+		names = append(names, string(s.Table.Namespace)+"."+string(s.Table.Name))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // Source is to topics.Source what Definition is to topics.Topic.
