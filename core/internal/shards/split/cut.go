@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -37,12 +38,13 @@ func (c *copier) cut(ctx context.Context) error {
 	cut := c.command(c.parent, command.Split{Step: command.SplitCut, Attempt: attempt, State: state})
 	// Without its lease, the leader can't store the flow runs that it has in memory. It loads those
 	// that have stayed, as after a failover.
-	lease, err := c.Tables.On(c.parent).Get(catalog.KeptCursors, flowLease, new(struct{}))
+	lease, err := c.Tables.On(c.parent).Get(catalog.KeptCursors, flowrun.LeaseName, new(struct{}))
 	if err != nil {
 		return err
 	}
 	if lease > 0 {
-		cut.Writes = system.Planned([]writeset.Write{catalog.KeptCursors.Delete(flowLease, lease)})
+		cut.Writes = system.Planned(
+			[]writeset.Write{catalog.KeptCursors.Delete(flowrun.LeaseName, lease)})
 	}
 	if c.Placement == nil {
 		err = c.cutAndPublish(ctx, cut)

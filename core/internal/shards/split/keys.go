@@ -7,16 +7,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
-)
-
-// Names of documents in catalog.KeptCursors; see docs/format/flows.md.
-const (
-	flowLease  = "lease"
-	flowBirths = "births"
 )
 
 // keyOwners finds the owner of each key in one table's partition, as of a view.
@@ -49,11 +44,7 @@ func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	if err != nil || len(rec.Payload) == 0 {
 		return "", err
 	}
-	var run struct { // or a page of its loop
-		Event struct {
-			Owner ident.UserID `json:"owner"`
-		} `json:"event"`
-	}
+	var run flowrun.Run // or one of its pages
 	err = catalog.KeptRuns.Decode(rec, &run)
 	return run.Event.Owner, err
 }
@@ -105,10 +96,10 @@ func (c *copier) recordBirth(ctx context.Context) error {
 		return err
 	}
 	births := make(map[ident.ShardID]clock.Seq)
-	seq, err := c.Tables.On(c.parent).Get(catalog.KeptCursors, flowBirths, &births)
+	seq, err := c.Tables.On(c.parent).Get(catalog.KeptCursors, flowrun.BirthsName, &births)
 	if err != nil || births[c.parent] == state.Born {
 		return err
 	}
 	births[c.parent] = state.Born
-	return c.Tables.On(c.parent).Put(ctx, catalog.KeptCursors, flowBirths, births, seq)
+	return c.Tables.On(c.parent).Put(ctx, catalog.KeptCursors, flowrun.BirthsName, births, seq)
 }
