@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -169,7 +170,7 @@ func (m *model) disturb(workers []*worker) {
 }
 
 func (m *model) reload() {
-	m.g = m.groupOf(g.doc(m.now)) // as another node reads it
+	m.g = groupOf(m.g.doc(m.now)) // as another node reads it
 	for i := range m.g.items {
 		m.g.items[i].key = m.keys[m.g.items[i].offset]
 	}
