@@ -203,6 +203,29 @@ func (c *chain) docs(k *catalog.Kept) (map[docKey]row.Record, error) {
 	})
 }
 
+// decodedDoc is a document of a backup in the type of the package that defines it.
+type decodedDoc[T any] struct {
+	docKey
+	seq   clock.Seq
+	value *T
+}
+
+// decodeDocs decodes the documents that docs returns: all, or those that keep accepts.
+func decodeDocs[T any](c *chain, k *catalog.Kept, keep func(docKey) bool) (
+	list []decodedDoc[T], err error,
+) {
+	docs, err := c.docs(k)
+	for key, rec := range docs {
+		if err == nil && (keep == nil || keep(key)) {
+			d := decodedDoc[T]{key, rec.Seq, new(T)}
+			list, err = append(list, d), k.Decode(rec, d.value)
+		}
+	}
+	return list, err
+}
+
+func hasOwner(key docKey) bool { return key.owner != "" }
+
 func (c *chain) document(all map[docKey]row.Record, u ident.UserID, ch *changed) {
 	switch {
 	case ch.flags&changeErased != 0:
@@ -235,16 +258,12 @@ func (b *backup) eachPair(body []byte, f func(key, val []byte) error) error {
 
 // tables returns the definitions of the scope's tables as they were.
 func (c *chain) tables(want Scope) (list []*ddl.Table, err error) {
-	docs, err := c.docs(catalog.KeptTables)
+	docs, err := decodeDocs[ddl.Table](c, catalog.KeptTables, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, rec := range docs {
-		t := new(ddl.Table)
-		if err := catalog.KeptTables.Decode(rec, t); err != nil {
-			return nil, err
-		}
-		if t.State == ddl.Ready && t.Kind != ddl.SystemTable &&
+	for _, d := range docs {
+		if t := d.value; t.State == ddl.Ready && t.Kind != ddl.SystemTable &&
 			(want.Namespace == "" || t.Namespace == want.Namespace) &&
 			(want.Owner == "" || want.has(t)) {
 			list = append(list, t)
@@ -256,16 +275,12 @@ func (c *chain) tables(want Scope) (list []*ddl.Table, err error) {
 
 // namespaces returns those of the scope.
 func (c *chain) namespaces(want Scope) (list []*ddl.Namespace, err error) {
-	docs, err := c.docs(catalog.KeptNamespaces)
+	docs, err := decodeDocs[ddl.Namespace](c, catalog.KeptNamespaces, nil)
 	if err != nil {
 		return nil, err
 	}
-	for _, rec := range docs {
-		n := new(ddl.Namespace)
-		if err := catalog.KeptNamespaces.Decode(rec, n); err != nil {
-			return nil, err
-		}
-		if want.Namespace == "" || n.Name == want.Namespace {
+	for _, d := range docs {
+		if n := d.value; want.Namespace == "" || n.Name == want.Namespace {
 			list = append(list, n)
 		}
 	}

@@ -73,25 +73,18 @@ func (t *taking) addSharedParents(name string, rec *row.Record) error {
 
 // sharedTables returns the names of the SHARED tables that the backup defines or refers to.
 func (r *restoring) sharedTables() (map[string]bool, error) {
-	docs, err := r.docs(catalog.KeptTables)
-	if err != nil {
-		return nil, err
-	}
+	docs, err := decodeDocs[struct {
+		ddl.Table
+		sharedParents
+	}](r.chain, catalog.KeptTables, nil)
 	shared := make(map[string]bool)
-	for key, rec := range docs {
-		var def struct {
-			ddl.Table
-			sharedParents
-		}
-		if err := catalog.KeptTables.Decode(rec, &def); err != nil {
-			return nil, err
-		}
-		shared[nameOf(key.pk)] = def.Kind == ddl.SharedTable
-		for _, parent := range def.sharedParents.Names {
+	for _, d := range docs {
+		shared[nameOf(d.pk)] = d.value.Kind == ddl.SharedTable
+		for _, parent := range d.value.Names {
 			shared[parent] = true
 		}
 	}
-	return shared, nil
+	return shared, err
 }
 
 // addKeyStatement returns the ALTER TABLE that gives t a key to another namespace.

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // whole restores the database or a namespace. Its message names everything that does not come back.
@@ -55,7 +56,11 @@ func (r *restoring) whole(ctx context.Context) error {
 	procedures := &procedureSet{restoring: r}
 	webhooks := &webhookSet{restoring: r}
 	adoption := &schema.Adoption{Namespaces: spaces, Tables: is,
-		Also: webhooks.after(procedures.after(flows.definitions)),
+		Also: func(context.Context) ([]writeset.Write, error) {
+			ofFlows, flowErr := flows.definitions()
+			ofHooks, hookErr := webhooks.definitions()
+			return slices.Concat(ofFlows, procedures.writes, ofHooks), errors.Join(flowErr, hookErr)
+		},
 		Fill: func(ctx context.Context) error {
 			f := r.filling(ctx, was, is)
 			if err := r.fillTables(ctx, f); err != nil {
@@ -195,7 +200,7 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 // noteStorages names the storages of the database that this server lacks. They are never restored:
 // their locations belong to the database that made the backup.
 func (r *restoring) noteStorages() error {
-	docs, err := r.docs(catalog.KeptStorages)
+	docs, err := decodeDocs[ddl.Storage](r.chain, catalog.KeptStorages, nil)
 	if err != nil {
 		return err
 	}
@@ -211,12 +216,8 @@ func (r *restoring) noteStorages() error {
 		return nil
 	}
 	var missing []string
-	for _, rec := range docs {
-		var def ddl.Storage
-		if err := catalog.KeptStorages.Decode(rec, &def); err != nil {
-			return err
-		}
-		if fault.Is(r.Storages.Exists(def.ID), fault.NotFound) {
+	for _, d := range docs {
+		if def := d.value; fault.Is(r.Storages.Exists(def.ID), fault.NotFound) {
 			missing = append(missing, fmt.Sprintf("%s (%s)", def.ID, def.URI))
 		}
 	}

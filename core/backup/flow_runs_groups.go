@@ -42,22 +42,12 @@ func (s *runSet) adoption(ctx context.Context, e *flowrun.Event) (clock.Seq, err
 
 // groupStarts returns the seq at which each group of the backup was created, by owner.
 func (c *chain) groupStarts() (map[ident.UserID]clock.Seq, error) {
-	docs, err := c.docs(catalog.KeptGroups)
-	if err != nil {
-		return nil, err
-	}
+	docs, err := decodeDocs[group.Group](c, catalog.KeptGroups, hasOwner)
 	starts := make(map[ident.UserID]clock.Seq)
-	for key, rec := range docs {
-		if key.owner == "" {
-			continue
-		}
-		var g group.Group
-		if err := catalog.KeptGroups.Decode(rec, &g); err != nil {
-			return nil, err
-		}
-		if g.Dropped == nil {
-			starts[key.owner] = min(g.Begun, rec.Seq) // as in group.Reader.ExistsSince
+	for _, d := range docs {
+		if d.value.Dropped == nil {
+			starts[d.owner] = min(d.value.Begun, d.seq) // as in group.Reader.ExistsSince
 		}
 	}
-	return starts, nil
+	return starts, err
 }

@@ -87,27 +87,22 @@ func (f *flowSet) prepare(ctx context.Context) (err error) {
 
 // readDefinitions returns the definitions that are restored, and names the others.
 func readDefinitions[T any](f *flowSet, k *catalog.Kept, noun string) (map[string]*T, error) {
-	docs, err := f.docs(k)
+	docs, err := decodeDocs[json.RawMessage](f.chain, k, f.hasDocument)
 	if err != nil {
 		return nil, err
 	}
 	all := make(map[string]*T)
 	var renamed, taken, ofErased, ofDropped []string
-	for key, rec := range docs {
-		name := nameOf(key.pk)
-		if !f.Scope.hasName(name) {
-			continue
-		}
-		var text json.RawMessage
+	for _, d := range docs {
+		name, text := nameOf(d.pk), *d.value
 		var flow flowrun.Definition // stays empty for a topic, which outlives its creator
-		if err = k.Decode(rec, &text); err == nil && k == catalog.KeptFlows {
-			err = k.Decode(rec, &flow)
-		}
-		if err != nil {
-			return nil, err
+		if k == catalog.KeptFlows {
+			if err := json.Unmarshal(text, &flow); err != nil {
+				return nil, fault.Wrap(fault.Corruption, err, "decode %s in the backup", name)
+			}
 		}
 		seq, err := f.Get(k, name, new(struct{}))
-		switch gone := f.gone.at(rec.Seq); {
+		switch gone := f.gone.at(d.seq); {
 		case err != nil:
 			return nil, err
 		case gone(flow.By) && f.gone.erased.Last(flow.By) == nil:
@@ -301,7 +296,7 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 }
 
 // definitions returns the writes that create the flows and topics as of now.
-func (f *flowSet) definitions(context.Context) (writes []writeset.Write, err error) {
+func (f *flowSet) definitions() (writes []writeset.Write, err error) {
 	now, writes := f.Clock.Now(), slices.Clone(f.schedules)
 	for name, flow := range f.flows {
 		def := &flow.Value

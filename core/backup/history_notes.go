@@ -39,37 +39,33 @@ func (h *history) newID(old ident.TableID) ident.TableID {
 // restoreLabels restores the labels that were used in the tables, and with a database all others.
 // A note about a table that is not restored makes an undo refuse its label.
 func (h *history) restoreLabels() error {
-	docs, err := h.docs(catalog.KeptLabels)
+	docs, err := decodeDocs[labels.Note](h.chain, catalog.KeptLabels, nil)
 	if err != nil {
 		return err
 	}
-	notes := make(map[docKey]*labels.Note)
 	// Names have only a hash of the author, but each label has a note that is stored with the author.
 	authors, used := make(map[string]ident.UserID), make(map[string]bool)
-	for key, rec := range docs {
-		n, label := new(labels.Note), labels.PrefixOf(nameOf(key.pk))
-		if err := catalog.KeptLabels.Decode(rec, n); err != nil {
-			return err
+	for _, d := range docs {
+		n, label := d.value, labels.PrefixOf(nameOf(d.pk))
+		if strings.HasPrefix(label, labels.AuthorPrefix(d.owner)) {
+			authors[label] = d.owner
 		}
-		if strings.HasPrefix(label, labels.AuthorPrefix(key.owner)) {
-			authors[label] = key.owner
-		}
-		n.At, notes[key] = cmp.Or(n.At, rec.Seq), n
+		n.At = cmp.Or(n.At, d.seq)
 		used[label] = used[label] || h.tables[n.Table] != nil || h.restore.Scope == Scope{}
 	}
 	var list []tableNote
-	for key, n := range notes {
-		name := nameOf(key.pk)
+	for _, d := range docs {
+		n, name := d.value, nameOf(d.pk)
 		label := labels.PrefixOf(name)
 		left := func(u ident.UserID) bool { return h.departureOf(u, n.At) != nil }
-		if author := authors[label]; author == "" || !used[label] || !h.of(key.owner) ||
-			left(author) || left(key.owner) || left(n.Owner) {
+		if author := authors[label]; author == "" || !used[label] || !h.of(d.owner) ||
+			left(author) || left(d.owner) || left(n.Owner) {
 			continue
 		}
 		// The name must not have an id that another table has here, or vary between attempts.
 		neutral := (&labels.Note{Use: n.Use}).Series(label) + path.Base(name)
 		n.Table = h.newID(n.Table)
-		list = append(list, tableNote{key.owner, []string{name, neutral}, n.Table, n})
+		list = append(list, tableNote{d.owner, []string{name, neutral}, n.Table, n})
 	}
 	// An undo takes a shard for lost if it got its table of notes long after a pointer to it.
 	for _, s := range h.allShards() {
@@ -85,25 +81,21 @@ func (h *history) restoreLabels() error {
 
 // restoreFileNotes restores the contents of files that only old versions have, after their notes.
 func (h *history) restoreFileNotes() error {
-	docs, err := h.docs(catalog.KeptUploads)
+	docs, err := decodeDocs[labels.FileNote](h.chain, catalog.KeptUploads, func(key docKey) bool {
+		return strings.HasPrefix(nameOf(key.pk), labels.FileNotePrefix)
+	})
 	if err != nil {
 		return err
 	}
 	var list []tableNote
 	var contents []listed
-	for key, rec := range docs {
-		n, name := new(labels.FileNote), nameOf(key.pk)
-		if !strings.HasPrefix(name, labels.FileNotePrefix) {
-			continue
-		}
-		if err := catalog.KeptUploads.Decode(rec, n); err != nil {
-			return err
-		}
-		t, void := h.tables[n.Table], max(h.gone.upTo(key.owner), h.removed[sumKey{n.Table, key.owner}])
-		n.At, n.Table = cmp.Or(n.At, rec.Seq), h.newID(n.Table)
-		if n.Table != 0 && h.of(key.owner) && n.At > void && h.Now().Sub(n.At.Time()) < t.is.History {
-			list = append(list, tableNote{key.owner, []string{name}, n.Table, n})
-			contents = append(contents, listed{kept: kept{key.owner, n.Sum}, t: t})
+	for _, d := range docs {
+		n, name := d.value, nameOf(d.pk)
+		t, void := h.tables[n.Table], max(h.gone.upTo(d.owner), h.removed[sumKey{n.Table, d.owner}])
+		n.At, n.Table = cmp.Or(n.At, d.seq), h.newID(n.Table)
+		if n.Table != 0 && h.of(d.owner) && n.At > void && h.Now().Sub(n.At.Time()) < t.is.History {
+			list = append(list, tableNote{d.owner, []string{name}, n.Table, n})
+			contents = append(contents, listed{kept: kept{d.owner, n.Sum}, t: t})
 		}
 	}
 	if err := h.writeNotes(catalog.KeptUploads, list); err != nil {

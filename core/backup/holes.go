@@ -128,22 +128,12 @@ func (c *chain) oldHoles() (list []hole, err error) {
 // droppedGroups returns the groups that were dropped at the chain's moment, and whose rows a job
 // had yet to remove.
 func (c *chain) droppedGroups() (map[ident.UserID]bool, error) {
-	docs, err := c.docs(catalog.KeptGroups)
-	if err != nil {
-		return nil, err
-	}
+	docs, err := decodeDocs[group.Group](c, catalog.KeptGroups, hasOwner)
 	dropped := make(map[ident.UserID]bool)
-	for key, rec := range docs {
-		var g group.Group
-		if key.owner == "" {
-			continue
-		}
-		if err := catalog.KeptGroups.Decode(rec, &g); err != nil {
-			return nil, err
-		}
-		if g.Dropped != nil {
-			dropped[key.owner] = true
+	for _, d := range docs {
+		if d.value.Dropped != nil {
+			dropped[d.owner] = true
 		}
 	}
-	return dropped, nil
+	return dropped, err
 }

@@ -16,7 +16,7 @@ type memberChange struct {
 
 // memberChanges returns the changes of the groups that have erased members, by owner.
 func (r *restoring) memberChanges() (map[ident.UserID]memberChange, error) {
-	members, err := r.docs(catalog.KeptMembers)
+	members, err := decodeDocs[group.Member](r.chain, catalog.KeptMembers, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -30,12 +30,9 @@ func (r *restoring) memberChanges() (map[ident.UserID]memberChange, error) {
 	}
 	changes := make(map[ident.UserID]memberChange)
 	choices := make(map[ident.UserID]succession.Choice)
-	for key, rec := range members {
-		var m group.Member
-		if err := catalog.KeptMembers.Decode(rec, &m); err != nil {
-			return nil, err
-		}
-		if r.restores(catalog.KeptMembers, key, rec.Seq) {
+	for _, d := range members {
+		key, m := d.docKey, d.value
+		if r.restores(catalog.KeptMembers, key, d.seq) {
 			// If the successor is a dropped user, group.ReplaceDroppedAdmins appoints another.
 			choice, account := choices[key.owner], succession.Missing
 			if hasAccount[m.User] {

@@ -13,7 +13,7 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 	if r.Scope != (Scope{}) {
 		return nil
 	}
-	docs, err := r.docs(catalog.KeptModels)
+	docs, err := decodeDocs[model.Definition](r.chain, catalog.KeptModels, nil)
 	if err != nil || len(docs) == 0 {
 		return err
 	}
@@ -22,23 +22,20 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 		return err
 	}
 	var taken, locked []string
-	for _, rec := range docs {
-		var d, present model.Definition
-		if err := catalog.KeptModels.Decode(rec, &d); err != nil {
-			return err
-		}
+	for _, doc := range docs {
+		d, present := doc.value, model.Definition{}
 		if seq, err := r.Tables.Get(catalog.KeptModels, d.Name, &present); err != nil {
 			return err
 		} else if seq != 0 {
 			taken = append(taken, d.Name)
-			if present.InheritFingerprints(&d) { // so that the backup's vectors are kept
+			if present.InheritFingerprints(d) { // so that the backup's vectors are kept
 				if err := r.Tables.Put(ctx, catalog.KeptModels, d.Name, present, seq); err != nil {
 					return err
 				}
 			}
 			continue
 		}
-		if r.gone.at(rec.Seq)(d.By) {
+		if r.gone.at(doc.seq)(d.By) {
 			d.By = ""
 		}
 		if d.Sealed != nil {

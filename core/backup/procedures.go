@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -21,24 +22,18 @@ import (
 // are left out, because calling the copy would change the original tables.
 type procedureSet struct {
 	*restoring
-	restored []procedure.Definition
+	writes []writeset.Write // that create them
 }
 
 // prepare reads and adapts the definitions. The accounts must have been restored.
 func (p *procedureSet) prepare() error {
-	docs, err := p.docs(catalog.KeptProcedures)
+	docs, err := decodeDocs[procedure.Definition](p.chain, catalog.KeptProcedures, p.hasDocument)
 	if err != nil {
 		return err
 	}
 	var renamed, closed, restricted, orphans []string
-	for _, rec := range docs {
-		var d procedure.Definition
-		if err := catalog.KeptProcedures.Decode(rec, &d); err != nil {
-			return err
-		}
-		if p.Scope.Namespace != "" && d.Namespace != p.Scope.Namespace {
-			continue
-		}
+	for _, doc := range docs {
+		d := doc.value
 		program, err := d.Compile()
 		if err != nil {
 			return err
@@ -53,12 +48,12 @@ func (p *procedureSet) prepare() error {
 				func(g string) bool { return g == principal.VisitorGrantee })
 			closed = append(closed, d.FullName())
 		}
-		if changed, err := p.restrictCopy(&d); err != nil {
+		if changed, err := p.restrictCopy(d); err != nil {
 			return err
 		} else if changed {
 			restricted = append(restricted, d.FullName())
 		}
-		if d.Namespace = target; p.gone.at(rec.Seq)(d.By) {
+		if d.Namespace = target; p.gone.at(doc.seq)(d.By) {
 			d.By = ""
 		}
 		definer, _, err := p.Owners.Accounts.Account(d.By)
@@ -68,7 +63,11 @@ func (p *procedureSet) prepare() error {
 		if !program.Invoker && d.DefinerProblem(definer) != "" {
 			orphans = append(orphans, d.FullName())
 		}
-		p.restored = append(p.restored, d)
+		w, err := catalog.KeptProcedures.Put(d.FullName(), d, 0)
+		if err != nil {
+			return err
+		}
+		p.writes = append(p.writes, w)
 	}
 	p.noteNames("these procedures are not restored under another name, because they refer to the "+
 		"original tables", renamed)
@@ -77,56 +76,41 @@ func (p *procedureSet) prepare() error {
 		"or its namespace is STRICT", restricted)
 	p.noteNames("these procedures can't run until they are replaced, because their definer is not a "+
 		"service or dba here", orphans)
-	p.added[catalog.KeptProcedures] = len(p.restored)
+	p.added[catalog.KeptProcedures] = len(p.writes)
 	return nil
 }
 
 // requireDefinitions is requireReleases for the procedures and flows in the scope of the restore.
 func (r *restoring) requireDefinitions(ctx context.Context) error {
-	var params []ast.ProcedureParam
-	err := eachInScope(r, catalog.KeptProcedures, func(d *procedure.Definition) error {
-		program, err := d.Compile()
-		if err == nil {
-			params = append(params, program.Params...)
-		}
-		return err
-	})
-	if err != nil {
+	procedures, err := decodeDocs[procedure.Definition](r.chain, catalog.KeptProcedures, r.hasDocument)
+	flows, flowErr := decodeDocs[flowrun.Definition](r.chain, catalog.KeptFlows, r.hasDocument)
+	if err := errors.Join(err, flowErr); err != nil {
 		return err
 	}
-	err = eachInScope(r, catalog.KeptFlows, func(f *flowrun.Definition) error {
-		for _, v := range f.Versions() {
+	var params []ast.ProcedureParam
+	for _, d := range procedures {
+		program, err := d.value.Compile()
+		if err != nil {
+			return err
+		}
+		params = append(params, program.Params...)
+	}
+	for _, f := range flows {
+		if f.value.StreamInterval != 0 {
+			err := upgrade.Release06.Require(ctx, r.Tables, "the flow option stream_interval")
+			if err != nil {
+				return err
+			}
+		}
+		for _, v := range f.value.Versions() {
 			var signature ast.FlowSignature
-			if v.Signature != nil {
-				if err := json.Unmarshal(v.Signature, &signature); err != nil {
-					return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.FullName())
-				}
+			if err := json.Unmarshal(v.Signature, &signature); v.Signature != nil && err != nil {
+				return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.value.FullName())
 			}
 			params = append(params, signature.Params...)
 		}
-		if f.StreamInterval == 0 {
-			return nil
-		}
-		return upgrade.Release06.Require(ctx, r.Tables, "the flow option stream_interval")
-	})
-	if err != nil {
-		return err
 	}
 	return procedure.RequireRelease(ctx, r.Tables, params)
-}
-
-// eachInScope calls do with the backup's definitions whose names are in the scope of the restore.
-func eachInScope[T any](r *restoring, k *catalog.Kept, do func(*T) error) error {
-	docs, err := r.docs(k)
-	for key, rec := range docs {
-		if err == nil && r.Scope.hasName(nameOf(key.pk)) {
-			def := new(T)
-			if err = k.Decode(rec, def); err == nil {
-				err = do(def)
-			}
-		}
-	}
-	return err
 }
 
 // restrictCopy is restrictCopies for a procedure. One that was replaced or dropped keeps no grant,
@@ -145,23 +129,4 @@ func (p *procedureSet) restrictCopy(d *procedure.Definition) (changed bool, _ er
 		return n.Strict || present.Text != d.Text || !slices.Contains(present.Grants, g)
 	})
 	return len(d.Grants) < before, nil
-}
-
-// after returns a schema.Adoption.Also that adds the procedures to the writes of another one.
-func (p *procedureSet) after(others func(context.Context) ([]writeset.Write, error),
-) func(context.Context) ([]writeset.Write, error) {
-	return func(ctx context.Context) ([]writeset.Write, error) {
-		writes, err := others(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, d := range p.restored {
-			w, err := catalog.KeptProcedures.Put(d.FullName(), d, 0)
-			if err != nil {
-				return nil, err
-			}
-			writes = append(writes, w)
-		}
-		return writes, nil
-	}
 }

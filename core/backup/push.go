@@ -13,20 +13,16 @@ func (r *restoring) restorePushKeys(ctx context.Context) error {
 	if r.Scope != (Scope{}) || r.Shard != 0 {
 		return nil
 	}
-	docs, err := r.docs(catalog.KeptPushKeys)
+	docs, err := decodeDocs[push.Keyring](r.chain, catalog.KeptPushKeys, nil)
 	if err != nil {
 		return err
 	}
-	for _, rec := range docs {
-		var ring push.Keyring
-		if err := catalog.KeptPushKeys.Decode(rec, &ring); err != nil {
-			return err
-		}
+	for _, d := range docs {
 		keys, err := r.sealingKeys(ctx)
 		if err != nil {
 			return err
 		}
-		locked, err := push.RestoreKeys(ctx, r.Tables, r.Storages, ring,
+		locked, err := push.RestoreKeys(ctx, r.Tables, r.Storages, *d.value,
 			func(sealed []byte, label string) (string, bool) {
 				return unseal(append(keys, r.Storages.Key), sealed, label)
 			})

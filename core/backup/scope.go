@@ -30,6 +30,8 @@ func (s Scope) hasName(name string) bool {
 	return s.Namespace == "" || strings.HasPrefix(name, string(s.Namespace)+".")
 }
 
+func (s Scope) hasDocument(key docKey) bool { return s.hasName(nameOf(key.pk)) }
+
 // backsUp is hasKind for one backup, which may lack the runs of flows.
 func (a *About) backsUp(k *storedstate.Kind) bool {
 	return a.hasKind(k) && (a.FlowRuns || k.Owner != storedstate.EventOwner)

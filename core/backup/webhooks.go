@@ -18,7 +18,7 @@ type webhookSet struct {
 
 // prepare reads the definitions, and seals their secrets with this server's key.
 func (h *webhookSet) prepare(ctx context.Context) error {
-	docs, err := h.docs(catalog.KeptWebhooks)
+	docs, err := decodeDocs[webhook.Definition](h.chain, catalog.KeptWebhooks, nil)
 	if err != nil || len(docs) == 0 {
 		return err
 	}
@@ -27,11 +27,8 @@ func (h *webhookSet) prepare(ctx context.Context) error {
 		return err
 	}
 	var renamed, locked []string
-	for _, rec := range docs {
-		var d webhook.Definition
-		if err := catalog.KeptWebhooks.Decode(rec, &d); err != nil {
-			return err
-		}
+	for _, doc := range docs {
+		d := *doc.value
 		if h.Scope.Namespace != "" && d.Namespace != h.Scope.Namespace {
 			continue
 		}
@@ -39,7 +36,7 @@ func (h *webhookSet) prepare(ctx context.Context) error {
 			renamed = append(renamed, d.Name)
 			continue
 		}
-		if h.gone.at(rec.Seq)(d.By) {
+		if h.gone.at(doc.seq)(d.By) {
 			d.By = ""
 		}
 		secret, ok := unseal(append(keys, h.Storages.Key), d.Sealed, d.SealLabel())
@@ -57,34 +54,27 @@ func (h *webhookSet) prepare(ctx context.Context) error {
 	return nil
 }
 
-// after is procedureSet.after for webhooks. It leaves out those whose names are taken.
-func (h *webhookSet) after(others func(context.Context) ([]writeset.Write, error),
-) func(context.Context) ([]writeset.Write, error) {
-	return func(ctx context.Context) ([]writeset.Write, error) {
-		writes, err := others(ctx)
-		if err != nil {
-			return nil, err
-		}
-		here, err := webhook.All(h.DB)
-		if err != nil {
-			return nil, err
-		}
-		var taken []string
-		for _, d := range h.restored {
-			if slices.ContainsFunc(here, func(o webhook.Definition) bool { return o.Name == d.Name }) {
-				taken = append(taken, d.Name)
-				continue
-			}
-			w, err := catalog.KeptWebhooks.Put(d.Name, d, 0)
-			if err != nil {
-				return nil, err
-			}
-			writes = append(writes, w)
-		}
-		h.added[catalog.KeptWebhooks] = len(h.restored) - len(taken)
-		h.noteNames("these webhooks are not restored, because their names are taken", taken)
-		return writes, nil
+// definitions returns the writes that create the webhooks, except those whose names are taken.
+func (h *webhookSet) definitions() (writes []writeset.Write, _ error) {
+	here, err := webhook.All(h.DB)
+	if err != nil {
+		return nil, err
 	}
+	var taken []string
+	for _, d := range h.restored {
+		if slices.ContainsFunc(here, func(o webhook.Definition) bool { return o.Name == d.Name }) {
+			taken = append(taken, d.Name)
+			continue
+		}
+		w, err := catalog.KeptWebhooks.Put(d.Name, d, 0)
+		if err != nil {
+			return nil, err
+		}
+		writes = append(writes, w)
+	}
+	h.added[catalog.KeptWebhooks] = len(h.restored) - len(taken)
+	h.noteNames("these webhooks are not restored, because their names are taken", taken)
+	return writes, nil
 }
 
 // noteWebhookEvents warns that rolling back some owners leaves the records of events as they are.
