@@ -156,7 +156,7 @@ func TestRestore_leavesOutErasedUsers(t *testing.T) {
 	s.fillSums(1)
 	s.eventually(user("bob"), "SELECT text FROM shop.mails", "alice") // it may be a word, as without a restore
 	s.runWhere("status = 'completed'")
-	s.trim() // the runs of the dropped flow
+	(&shop{server: s}).trim() // the runs of the dropped flow
 	s.wantNoStored("alice")
 }
 
