@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// appended is the result of an Append: the row's new payload, and the position of the added text.
+// appended is the result of a row.Append: the new payload, and the position of the added text.
 type appended struct {
 	payload []byte
 	piece   row.Piece

@@ -27,7 +27,8 @@ func (m *Machine) Apply(b *store.Batch, v *store.View, cs []*command.Command) ([
 			outs[i].Err = err
 			return outs, nil
 		}
-		if err != nil { // a refusal would differ from the other replicas' outcome
+		if err != nil {
+			// This node lacks a shard that exists. Fail the batch: other replicas won't refuse c.
 			return nil, err
 		}
 		var done bool
@@ -74,7 +75,8 @@ type admission struct {
 	appended    map[int]appended
 	oldSegments map[int]ident.SegmentID // the segments that held the cold rows being changed
 
-	inPieces bool // no older release reads the store, so appends may store only the added text
+	// inPieces lets appends store only the added text. It is false if a node may predate 0.4.
+	inPieces bool
 }
 
 // admit runs all checks on a command, without staging anything. If done is true, the command
@@ -204,7 +206,7 @@ func (m *Machine) stageCommand(
 		if out.Trim, err = s.erase(b, v, e, out.Seq); err != nil {
 			return Outcome{}, err
 		}
-		if e.Cursor == nil && !e.Entries { // the first chunk of the erasure
+		if e.Cursor == nil && !e.Entries { // journal an erasure once, at its first chunk
 			s.journalEvent(b, out.Seq, eventErased, e.Table, e.User)
 		}
 	}
@@ -235,7 +237,8 @@ func (s *shard) stageWrites(
 	if c.Request == nil {
 		return out, nil
 	}
-	if len(c.Writes) > 0 { // a command without writes may be the record of an error
+	// A command without writes may be recording an error, which must not use a client's number.
+	if len(c.Writes) > 0 {
 		if err := s.recordNumbered(b, v, c.Request); err != nil {
 			return Outcome{}, err
 		}
@@ -251,7 +254,7 @@ func (s *shard) changeRows(
 ) ([]live.Change, error) {
 	lasts := lastOfRows(c.Writes)
 	n := len(c.Writes)
-	for n > 0 && !command.ChangesRow(c.Writes[n-1].Op) { // conditions come last
+	for n > 0 && !command.ChangesRow(c.Writes[n-1].Op) { // skip the conditions, which come last
 		n--
 	}
 	list := make([]live.Change, 0, n)
@@ -303,21 +306,21 @@ func lastOfRows(writes []command.Write) []bool {
 	return lasts
 }
 
-// checkPrecondition checks a write's schema version and expected seq. It
-// returns the record under the write's key, which may be a tombstone, or nil. A
-// row that has expired at now counts as absent.
+// checkPrecondition checks a write's schema version and expected seq; a row that has expired at now
+// counts as absent. It returns the record under the write's key, maybe a tombstone, or nil.
 func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Write, now clock.Seq) (
 	*row.Record, Outcome, error,
 ) {
 	t := s.tables[w.Table]
 	if (t != nil || w.Table == 0) && (w.Op == command.MarkRead || w.Op == command.Unread) {
-		return nil, Outcome{}, nil // no schema check: an intent doesn't lock this table's schema
+		// Read marks skip the schema check: a prepared commit doesn't lock their table's schema.
+		return nil, Outcome{}, nil
 	}
 	if t == nil || t.fence.Dropped || w.Schema < t.fence.Min {
 		return nil, staleSchema, nil
 	}
 	if w.Op == command.Refer || w.Op == command.Count || w.Op == command.Unchanged {
-		return nil, Outcome{}, nil // checked later, by checkKeys and checkReads
+		return nil, Outcome{}, nil // checkKeys and checkReads check these operations later
 	}
 	if w.Op == row.Insert && w.Expect == 0 {
 		if none, err := s.isAboveMaxKey(v, t, w); none || err != nil {
@@ -331,7 +334,7 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 	var present *row.Record
 	live := clock.Seq(0)
 	if found {
-		kept := rec // copy here, so that only a hit allocates
+		kept := rec // copy, so that only a found record is allocated on the heap
 		present = &kept
 		if t.isLive(rec, now) {
 			live = rec.Seq
@@ -343,7 +346,8 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 	case live == w.Expect, w.Op == row.Append && w.Expect == 0:
 		return present, Outcome{}, nil
 	case w.Op == command.Fill:
-		return nil, Outcome{}, nil // skip it: the write that changed the row has indexed it
+		// The row has changed since the index build read it. That change indexed it, so skip it.
+		return nil, Outcome{}, nil
 	case w.Expect == 0:
 		return nil, Outcome{Err: fault.New(fault.DuplicateKey,
 			"a row with this primary key was written concurrently")}, nil
@@ -420,7 +424,8 @@ func (s *shard) trim(b *store.Batch, v *store.View, c *command.Trim, now clock.S
 		return out, nil, err
 	}
 	seq := now
-	now = s.oldestIntentSeq(now) // keep the rows that were live when an intent was prepared
+	// A prepared transaction may still write the rows that were live at its prepare, so keep them.
+	now = s.oldestIntentSeq(now)
 	below, rows := min(c.Below, clock.ExpiredBelow(now.Time(), t.fence.TTL)), 0
 	out.Cursor, out.Done, out.Removed, rows, err = t.table.Evict(v, b, c.Cursor, below, c.Limit,
 		func(user ident.UserID, pk []byte, old row.Record) {

@@ -33,7 +33,9 @@ func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted fu
 		}
 		return f(key, val)
 	}
-	if (requestRecord{seq: after}).expired(last) { // records have expired; add the clients' numbers
+	if (requestRecord{seq: after}).expired(last) {
+		// Some requests since the last backup have expired records, so back up each client's last
+		// request number too, which still detects their retries.
 		err := scanPrefix(v, p, keyClients, func(key, val []byte) error {
 			return f(key, append(binary.BigEndian.AppendUint64(nil, uint64(last)), val...))
 		})
@@ -85,7 +87,8 @@ func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Comman
 			err = cmp.Or(err, s.restoreRequest(b, v, string(id), p.Value))
 			continue
 		}
-		for at := len(p.Value) - clientSize; at > 0; at -= clientSize { // the oldest writer first
+		// A bucket lists its newest client first. Restore the oldest first, to keep that order.
+		for at := len(p.Value) - clientSize; at > 0; at -= clientSize {
 			field := func(i int) uint64 { return binary.BigEndian.Uint64(p.Value[at+8*i:]) }
 			err = cmp.Or(err, s.restoreNumber(b, v, numbered{p.Key, field(0), field(1)}, field(2)))
 		}
@@ -94,7 +97,7 @@ func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Comman
 }
 
 func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []byte) error {
-	r, _ := parseRequest(val) // restoreRequests has checked its length
+	r, _ := parseRequest(val) // can't fail: restoreRequests has checked val's length
 	_, clientID, _ := splitID(id)
 	if n, ok := numberedOf(&command.Request{ID: id, Numbered: command.IsNumbered(clientID)}); ok {
 		if err := s.restoreNumber(b, v, n, r.hash); err != nil {
@@ -105,7 +108,8 @@ func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []b
 	if err != nil || r.expired(s.last) {
 		return err
 	}
-	// Overwrite a recorded error too: a retry before the restore may have failed on a missing table.
+	// The backup's record also replaces a stored error: the client may have retried before the
+	// restore, and failed only because the table was missing.
 	if here, missing := parseRequest(stored); missing != nil || here.failed() || here.seq < r.seq {
 		s.senders.add(id)
 		s.oldestRequest = min(s.oldestRequest, r.seq)

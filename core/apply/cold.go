@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// useColdPayload fills in the old payload from w.Old if write i changes a cold row, because apply
-// never reads segments. It refuses the write if w.Old is missing, and any append to a cold row.
+// useColdPayload takes the old payload from w.Old if write i changes a row in the cold tier, which
+// this package never reads. It refuses the write if w.Old is missing, or if it is an append.
 func (a *admission) useColdPayload(i int, w *command.Write) Outcome {
 	present := a.present[i]
 	switch {

@@ -40,12 +40,11 @@ import (
 type Look struct {
 	m      *Machine
 	shards []ident.ShardID
-	upTo   map[ident.ShardID]clock.Seq // wait for intents up to these seqs; set by the first view
-	scope  *readscope.Scope            // nil for all owners
+	upTo   map[ident.ShardID]clock.Seq // last prepare seq to wait for; set by the first view
+	scope  *readscope.Scope            // the owners whose rows are read; nil for all
 }
 
-// Restrict makes the Look wait only for intents that write the owners in scope.
-// It is for internal use.
+// Restrict makes l wait only for transactions that write an owner in scope. It is for internal use.
 func (l *Look) Restrict(scope *readscope.Scope) { l.scope = scope }
 
 // Wait is a condition for a consistent view: the reader must wait until Shard has applied Seq.
@@ -54,12 +53,11 @@ type Wait struct {
 	Seq   clock.Seq
 }
 
-// Look begins a read of shards. If the caller has passed a barrier on them, the read
-// sees every transaction that was committed before. It is safe for concurrent use.
+// Look begins a consistent read of shards. If the caller has waited for them to catch up with their
+// logs, the read sees every transaction committed before that. It is safe for concurrent use.
 func (m *Machine) Look(shards ...ident.ShardID) *Look { return &Look{m: m, shards: shards} }
 
-// LookStale is like Look, but the read may miss recent commits. It still sees
-// each transaction completely or not at all.
+// LookStale is like Look, but may miss recent commits. It still never sees part of a transaction.
 func (m *Machine) LookStale(shards ...ident.ShardID) *Look {
 	l := m.Look(shards...)
 	l.upTo = make(map[ident.ShardID]clock.Seq)
@@ -98,7 +96,7 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 			needed = max(needed, summaries[other].deps[id])
 		}
 		if needed == 0 && summaries[id].intents == 0 {
-			continue // the usual case; it avoids reading the applied seq, which is not cached
+			continue // no cross-shard transaction to wait for, so skip reading the applied seq
 		}
 		part, err := l.m.Partition(id)
 		if err != nil {
@@ -120,18 +118,19 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 			return nil, err
 		}
 		if blocked {
-			waits = append(waits, Wait{id, applied + 1}) // resolving the intent will consume a seq
+			// Wait for the shard's next seq, since resolving the blocking transaction consumes one.
+			waits = append(waits, Wait{id, applied + 1})
 		}
 	}
 	return waits, nil
 }
 
-// maxSkippedIntent is the size in bytes above which a Look waits for an intent even if it
-// is outside the scope, because every read of the shard would otherwise have to decode it.
+// maxSkippedIntent is the size in bytes above which a reader waits for a prepared transaction even
+// if it writes other owners' rows: every read of the shard would have to decode it to find out.
 const maxSkippedIntent = 1 << 20
 
-// hasBlockingIntent reports whether a shard has an intent in the scope that was
-// prepared at or before upTo.
+// hasBlockingIntent reports whether a shard has an unresolved transaction that was prepared at or
+// before upTo, and that may write rows which the reader needs.
 func (l *Look) hasBlockingIntent(v *store.View, part store.Partition, b txSummary, upTo clock.Seq) (
 	bool, error,
 ) {

@@ -10,8 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// checkEpoch refuses a background command from a former leader, once the shard
-// has applied one from a later leader.
+// checkEpoch refuses a former leader's background command once a later leader's was applied.
 func (s *shard) checkEpoch(c *command.Command) Outcome {
 	if c.Epoch == 0 || c.Epoch >= s.epoch {
 		return Outcome{}
@@ -20,7 +19,7 @@ func (s *shard) checkEpoch(c *command.Command) Outcome {
 		"another node has taken over this work and will continue it")}
 }
 
-// advanceEpoch stores an admitted command's epoch and command format (Barrier), if they are higher.
+// advanceEpoch stores c's leader epoch and newest allowed command format, if they have risen.
 func (m *Machine) advanceEpoch(b *store.Batch, s *shard, c *command.Command) error {
 	if c.Epoch > s.epoch {
 		s.epoch = c.Epoch

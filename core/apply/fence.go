@@ -13,9 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// applyFence creates, alters or drops a table on a shard. It never lowers the
-// minimum schema version. A new table's history begins after seq. If the fence
-// empties the table, it returns its partition.
+// applyFence creates, alters or drops a shard's table, but never lowers its minimum schema version.
+// A new table's history begins after seq. If f deletes the table's data, it returns its partition.
 func (m *Machine) applyFence(b *store.Batch, s *shard, f command.Fence, seq clock.Seq) (
 	emptied []keyspace.Name, err error,
 ) {
@@ -32,7 +31,7 @@ func (m *Machine) applyFence(b *store.Batch, s *shard, f command.Fence, seq cloc
 	case f.Dropped:
 		if known != nil && !known.fence.Dropped {
 			delete(s.touched, known)
-			// A dropped table isn't counted. Store 0, so that the value doesn't depend on batching.
+			// Store a row count of 0 on a drop, or else the count would depend on batching.
 			if err := known.table.PutCount(b, 0); err != nil {
 				return nil, err
 			}
@@ -96,11 +95,11 @@ func fenceKey(t ident.TableID) []byte {
 
 const (
 	fenceFormat  = 3
-	fenceFormat2 = 2 // has no fateEmptied
-	fenceFormat1 = 1 // has neither fateEmptied nor a TTL
+	fenceFormat2 = 2 // an older format, without the value fateEmptied
+	fenceFormat1 = 1 // the oldest format, without fateEmptied or a TTL
 )
 
-// The second byte of a stored fence, which is 0 while its table exists.
+// Values of the second byte of a shard's stored table state (fence). It is 0 if the table exists.
 const (
 	fateDropped = 1
 	fateEmptied = 2
@@ -142,8 +141,8 @@ func parseFence(b []byte) (command.Fence, error) {
 	return f, nil
 }
 
-// Told returns a table's current fence in v. p is the shard's own partition. ok is false
-// if the shard has never had a fence for the table, and so does not have the table.
+// Told returns a table's fence in v: the shard's record of its schema version and whether it is
+// dropped. p is the shard's own partition. ok is false if the shard has never had the table.
 func Told(v *store.View, p store.Partition, t ident.TableID) (f command.Fence, ok bool, err error) {
 	val, found, err := v.Get(p, fenceKey(t))
 	if err != nil || !found {

@@ -82,8 +82,8 @@ func (s *shard) checkReference(after *keyOverlay, w *command.Write) (Outcome, er
 	return Outcome{}, err
 }
 
-// storeKey returns the store key for the value in a Refer: a row's key if index
-// is 0, and otherwise the key, or key prefix, of that index's entries.
+// storeKey returns the store key for the foreign key value in w: a row's key if index is 0, and
+// otherwise the key, or key prefix, of that index's entries.
 func storeKey(index ident.IndexID, w *command.Write) []byte {
 	if index == 0 {
 		return row.Key(w.User, w.PK)
@@ -91,9 +91,9 @@ func storeKey(index ident.IndexID, w *command.Write) []byte {
 	return row.Entry{Index: index, Unique: true, Columns: w.PK}.Key(w.User, nil)
 }
 
-// parentLockKey returns the key that a Refer locks: the referenced key in the parent table.
+// parentLockKey returns the key that a foreign key condition locks: the referenced parent key.
 func parentLockKey(w *command.Write) tableKey {
-	ref, _ := command.ParseReference(w.Payload) // checkReference refuses a malformed one
+	ref, _ := command.ParseReference(w.Payload) // checkReference refuses a malformed payload
 	return tableKey{w.Table, string(storeKey(ref.ParentIndex, w))}
 }
 
@@ -116,7 +116,7 @@ func (s *shard) checkRaise(b *store.Batch, v *store.View, w *command.Write) (Out
 func (s *shard) raiseCounters(b *store.Batch, v *store.View, writes []command.Write) error {
 	for i := range writes {
 		if w := &writes[i]; w.Op == command.Count {
-			raise, _ := command.ParseRaise(w.Payload) // checkRaise has accepted it
+			raise, _ := command.ParseRaise(w.Payload) // checkRaise has validated the payload
 			if err := s.tables[w.Table].table.RaiseCounter(v, b, w.User, raise.To); err != nil {
 				return err
 			}
@@ -125,8 +125,7 @@ func (s *shard) raiseCounters(b *store.Batch, v *store.View, writes []command.Wr
 	return nil
 }
 
-// keyOverlay looks up rows and index entries as they will be after a command
-// that is not staged yet.
+// keyOverlay looks up rows and index entries as they will be once a pending command is applied.
 type keyOverlay struct {
 	batch *store.Batch
 	view  *store.View
@@ -146,7 +145,8 @@ func newKeyOverlay(b *store.Batch, v *store.View, writes []command.Write) *keyOv
 			o.own[tableKey{w.Table, string(e.Key(w.User, w.PK))}] = false
 		}
 	}
-	for i := range writes { // additions last: an entry may move from one row to another
+	// Record added index entries after all removals: an entry may move from one row to another.
+	for i := range writes {
 		w := &writes[i]
 		for _, e := range w.Add {
 			o.own[tableKey{w.Table, string(e.Key(w.User, w.PK))}] = true
@@ -155,8 +155,7 @@ func newKeyOverlay(b *store.Batch, v *store.View, writes []command.Write) *keyOv
 	return o
 }
 
-// has reports whether a key will exist after the command. It is a row's key if
-// index is 0, and otherwise that of an index entry.
+// has reports whether a row's key (index 0) or an index entry's key will exist after the command.
 func (o *keyOverlay) has(t *tableState, index ident.IndexID, key []byte) (bool, error) {
 	if exists, changed := o.own[tableKey{t.fence.Table, string(key)}]; changed {
 		return exists, nil
@@ -169,8 +168,7 @@ func (o *keyOverlay) has(t *tableState, index ident.IndexID, key []byte) (bool, 
 	return !rec.Deleted, err
 }
 
-// hasPrefix reports whether a row or index entry that starts with prefix will
-// exist after the command.
+// hasPrefix reports whether a row or index entry with the key prefix will exist after the command.
 func (o *keyOverlay) hasPrefix(t *tableState, index ident.IndexID, prefix []byte) (
 	found bool, err error,
 ) {

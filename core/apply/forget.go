@@ -16,7 +16,7 @@ import (
 func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
 	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
-	clear(s.journal.parts) // the cached entries may be among the deleted keys
+	clear(s.journal.parts) // reset the cache of journal entries, since some may be deleted below
 	s.journal.last = rowsOf{}
 	for _, k := range c.Forget.Keys {
 		part := s.part
@@ -36,7 +36,7 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 			return out, err
 		}
 		if !found {
-			continue // it was trimmed
+			continue // the record to replace is already gone, for example by a history trim
 		}
 		if _, _, err := row.SplitChangeKey(k.Key); err == nil {
 			if err := replaceOrigin(b, part, k, is); err != nil {
@@ -49,7 +49,8 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 			return out, err
 		}
 		if old.Cold {
-			continue // flushed meanwhile; the segment's row count includes this pointer
+			// The row has moved to the cold tier. Keep its pointer, which the segment counts.
+			continue
 		}
 		if next, err := row.ParseRecord(k.Record); err == nil && next.Seq == old.Seq {
 			b.Put(part, k.Key, k.Record)
@@ -58,8 +59,8 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 	return out, nil
 }
 
-// replaceOrigin replaces the origin of a stored change with the unlabelled one
-// in k.Record, and removes the change from the index of labels.
+// replaceOrigin replaces the author and label of a stored history entry with the unlabelled origin
+// in k.Record, and removes the entry from the index of labels.
 func replaceOrigin(b *store.Batch, part store.Partition, k command.Forgotten, stored []byte) error {
 	owner, seq, keyErr := row.SplitChangeKey(k.Key)
 	change, err := row.ParseChange(stored)
@@ -143,8 +144,7 @@ func sentBy(id string, user ident.UserID) bool {
 	return caller == string(user) || as == string(user)
 }
 
-// ownerIn returns the owner in a journal key, or false if the key is damaged.
-// Readers of the journal report such damage.
+// ownerIn returns the owner in a journal key, or false for a damaged key, which reads will report.
 func ownerIn(key []byte) (ident.UserID, bool) {
 	e, err := parseEntry(key)
 	return e.Owner, err == nil

@@ -20,10 +20,10 @@ import (
 type Violation struct {
 	Table   ident.TableID
 	Index   ident.IndexID
-	Columns []byte // the encoded value
+	Columns []byte // the duplicate value, in key encoding
 	Owner   []byte // primary key of the row that already has the value
 	Writer  []byte // primary key of the row whose write was refused
-	// User owns both rows. It is "" in a table that has no owners, and from a node of release 0.5.
+	// User owns both conflicting rows. It is "" if the table has no owners, or from a 0.5 node.
 	User ident.UserID
 }
 
@@ -43,7 +43,7 @@ func (s *shard) checkUnique(b *store.Batch, v *store.View, c *command.Command,
 	present []*row.Record, now clock.Seq,
 ) (Outcome, error) {
 	var claimed map[tableKey][]byte // entry -> primary key of the write that adds it
-	var freed map[tableKey]bool     // the result of freedBy, computed on first use
+	var freed map[tableKey]bool     // unique entries that c removes; computed on first use
 	for i := range c.Writes {
 		w := &c.Writes[i]
 		if w.Op == command.Fill && present[i] == nil {
@@ -191,7 +191,8 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 			remove = append(carried[i].had, remove...)
 		}
 		for _, e := range remove {
-			if textblock.IsRecent(e.Index) { // write a tombstone: packed blocks may still list the row
+			if textblock.IsRecent(e.Index) {
+				// The index's compacted blocks may still list the row, so write a tombstone.
 				s.tables[w.Table].putEntry(b, w, row.Entry{Index: e.Index, Columns: []byte(textblock.Deleted)})
 				continue
 			}
@@ -216,7 +217,7 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 			postings = append(postings, addition{binary.BigEndian.Uint64(start[:]), int32(i), int32(j)})
 		}
 	}
-	// The store inserts a key much faster right after its neighbor, and rows share many words.
+	// Sort the full-text entries, since the store inserts a key much faster after its neighbor.
 	slices.SortFunc(postings, func(a, b addition) int {
 		if a.start != b.start {
 			return cmp.Compare(a.start, b.start)
@@ -230,8 +231,8 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 	return nil
 }
 
-// manyEntries is the number of entries from which a row probably has a full-text index, so
-// that sorting them pays off. The order of non-unique entries has no effect on the result.
+// manyEntries is the number of index entries from which a row probably has a full-text index, so
+// that sorting the entries before storing them pays off. Their order does not affect the result.
 const manyEntries = 8
 
 // addition locates the index entry writes[write].Add[entry], for sorting.

@@ -42,7 +42,7 @@ func txExpired(tx command.Tx, at clock.Seq) bool {
 
 // intent is a shard's part of a cross-shard transaction that is prepared but not yet resolved.
 type intent struct {
-	seq clock.Seq // of the prepare; TTLs are evaluated at this time, even on commit
+	seq clock.Seq // when it was prepared; the commit evaluates TTLs at this time too
 	c   *command.Command
 }
 
@@ -60,7 +60,7 @@ func (s *shard) mayPrepare(b *store.Batch, v *store.View, c *command.Command) (
 	}
 	if txExpired(c.Prepare.Tx, s.nextSeq(c)) || len(s.intents) >= maxIntents {
 		out := lockedByIntent
-		out.Seq = s.last // lets a coordinator with a slow clock catch up
+		out.Seq = s.last // return the shard's time, so that a coordinator's slow clock can catch up
 		return out, true, nil
 	}
 	_, found, err := b.Get(v, s.part, resolvedKey(c.Prepare.Tx))
@@ -158,8 +158,7 @@ func (s *shard) resolvedBefore(b *store.Batch, v *store.View, c *command.Command
 	return out, s.recordResolved(b, v, r, out.Seq)
 }
 
-// recordResolved records that a transaction is resolved, and deletes a few
-// expired records of that kind.
+// recordResolved records that a transaction is resolved, and deletes a few expired such records.
 func (s *shard) recordResolved(
 	b *store.Batch, v *store.View, r *command.Resolve, seq clock.Seq,
 ) error {

@@ -26,7 +26,7 @@ import (
 // span numbers an interval of about 4 seconds of seqs. It is the journal's unit of time.
 type span uint32
 
-const spanBits = 32 // 2^12 ms
+const spanBits = 32 // the low bits of a seq that one span covers, which is 2^12 ms
 
 func spanOf(seq clock.Seq) span { return span(seq >> spanBits) }
 
@@ -40,7 +40,7 @@ type journal struct {
 	// begun is the seq after which the journal covers all changes.
 	begun clock.Seq
 
-	// A cache of the entries that were written in the current span. last is the latest.
+	// span and parts cache the tables and owners with an entry in the current span; last is newest.
 	span  span
 	parts map[rowsOf]struct{}
 	last  rowsOf
@@ -62,7 +62,7 @@ const journalFormat = 1
 // has a zero, which is no table's id, and one of these bytes before the table.
 const (
 	eventFenced byte = 1 // the table was created, altered, truncated or dropped
-	eventErased byte = 2 // the owner's rows were erased, which leaves no changes
+	eventErased byte = 2 // the owner's rows were erased, which the history doesn't show
 )
 
 // journalChange adds a journal entry for a change to an owner's rows at seq, unless it is cached.
@@ -127,7 +127,8 @@ func (m *Machine) HandJournals(b *store.Batch, v *store.View, toStandalone bool)
 		if err := s.loadJournal(v, from); err != nil {
 			return err
 		}
-		// Other nodes rebuild an unwritten shard from its log, and would not get its journal.
+		// A shard that was never written loses its journal on joining a cluster, because other
+		// nodes rebuild the shard from its log and would not get the journal.
 		if s.journal.on && (toStandalone || s.last > 0) {
 			s.putJournal(b, to)
 		} else if s.journal.found {
@@ -158,8 +159,7 @@ func (s *shard) putJournal(b *store.Batch, writers byte) {
 		binary.BigEndian.AppendUint64([]byte{journalFormat, writers}, uint64(s.journal.begun)))
 }
 
-// maintainJournal starts a shard's journal, or else deletes its entries from
-// before c.Journal.Below.
+// maintainJournal starts a shard's journal, or else deletes its entries before c.Journal.Below.
 func (m *Machine) maintainJournal(b *store.Batch, s *shard, c *command.Command) Outcome {
 	out := Outcome{Seq: s.nextSeq(c)}
 	s.last, s.dirty = out.Seq, true
@@ -244,17 +244,16 @@ func (m *Machine) Journal(id ident.ShardID) (Journal, error) {
 
 // JournalPage lists the tables and owners that changed in a shard after a cursor, up to Next.
 type JournalPage struct {
-	// Changed lists the tables and owners with changes in this page. table.Table.Changes reads them.
+	// Changed lists the tables and owners changed in this page; table.Table.Changes reads them.
 	Changed []Part
-	// Expired lists the owners in tables with a TTL whose changes may have expired before this read.
+	// Expired lists the owners in TTL tables whose changes may have expired before this read.
 	Expired []Part
-	// Erased lists the tables and owners that were erased, possibly before the
-	// cursor. They may have new rows.
+	// Erased lists the tables and owners that were erased, possibly before the cursor. They may
+	// have new rows.
 	Erased []Part
-	// Fenced lists the tables that were created, altered, truncated or dropped,
-	// possibly before the cursor.
+	// Fenced lists tables created, altered, truncated or dropped, possibly before the cursor.
 	Fenced []ident.TableID
-	// Next is the cursor for the next page. It equals this page's cursor if nothing is left to read.
+	// Next is the cursor for the next page. It is unchanged if nothing is left to read.
 	Next clock.Seq
 }
 
@@ -268,8 +267,8 @@ func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit 
 	return j.ReadOf(ctx, v, from, limit, func(Part) bool { return true })
 }
 
-// ReadOf is Read with only the wanted parts in Changed and Expired. It does not open the change
-// indexes of the others, which is most of what a page costs.
+// ReadOf is like Read, but lists only the tables and owners that wanted accepts in Changed and
+// Expired. It does not open the change indexes of the others, which is most of a page's cost.
 func (j Journal) ReadOf(
 	ctx context.Context, v *store.View, from clock.Seq, limit int, wanted func(Part) bool,
 ) (page JournalPage, err error) {
@@ -328,8 +327,7 @@ func (j Journal) Earliest(v *store.View) (clock.Seq, error) {
 	return state.begun, err
 }
 
-// checkCursor returns the shard's applied seq, or CURSOR_TOO_OLD if from is
-// outside the journal's range or in a gap of lost seqs.
+// checkCursor returns the applied seq, or CURSOR_TOO_OLD if from is outside the journal or skipped.
 func (j Journal) checkCursor(v *store.View, from clock.Seq) (applied clock.Seq, err error) {
 	begun, err := j.Earliest(v)
 	if err != nil {

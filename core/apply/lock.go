@@ -23,7 +23,7 @@ func newLocks() locks {
 }
 
 // eachLockKey calls f, until it returns false, with each key that a command would lock. An index
-// Fill does not lock its row, because a later change of the row removes the entries that it adds.
+// backfill does not lock its row, because a later change of the row removes the added entries.
 func eachLockKey(c *command.Command, f func(tableKey) (more bool)) {
 	if c.Request != nil && !f(requestLockKey(c.Request.ID)) {
 		return
@@ -81,8 +81,7 @@ func (l *locks) release(c *command.Command) {
 	})
 }
 
-// checkLocks refuses a command that needs a key, or changes a table's schema,
-// that an intent has locked.
+// checkLocks refuses a command that needs a key or schema that a prepared transaction has locked.
 func (s *shard) checkLocks(c *command.Command) Outcome {
 	if len(s.intents) == 0 {
 		return Outcome{}
@@ -104,7 +103,7 @@ func (s *shard) checkLocks(c *command.Command) Outcome {
 	return Outcome{}
 }
 
-// fenceDiffers reports whether a fence would create, alter or drop its table.
+// fenceDiffers reports whether applying f would create, alter or drop its table on the shard.
 func (s *shard) fenceDiffers(f *command.Fence) bool {
 	t := s.tables[f.Table]
 	return t == nil || !t.fence.Dropped && (f.Dropped || f.Min > t.fence.Min || f.TTL != t.fence.TTL)

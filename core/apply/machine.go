@@ -24,23 +24,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Outcome is the result of applying one command. If the command was refused,
-// Err is a *fault.Error and nothing was written.
+// Outcome is the result of one command. A refused one writes nothing, and Err is a *fault.Error.
 type Outcome struct {
 	Err     error
 	Stale   bool          // refused: the table's schema has changed, so plan again
-	Reread  bool          // refused: plan again, reading the row first
+	Reread  bool          // refused: the plan must read the stored row, so plan again
 	Locked  bool          // refused: a prepared transaction or a split blocks it; retry soon
 	Refused int           // index in Command.Writes of the write that caused Err, or 0
-	Seq     clock.Seq     // of the last row written; for a Repeat, by the original command
+	Seq     clock.Seq     // seq of the last row written, by the original command if Repeat
 	Repeat  bool          // skipped: an earlier attempt of the same request was applied
 	Result  []byte        // for a Repeat, the result that the original command saved
 	Changes []live.Change // the changed rows in order, for live queries
 	Trim    Trimmed       // progress of a Trim or Erase command
 	Edited  int           // number of segment or full-text index edits that took effect
-	Swapped int           // number of rows that now point to a new segment
-	// ByYounger is set by Machine.ValidateReads if the command is Locked only by transactions
-	// that began later. It may wait for those without a deadlock, since they never wait for it.
+	Swapped int           // number of rows replaced by a pointer into a cold segment
+	// ByYounger is set by Machine.ValidateReads if only transactions that began later lock the
+	// command's keys. The caller can wait for them without a deadlock, as they never wait for it.
 	ByYounger bool
 	// Violated describes the duplicate in a unique index that caused Err, or is nil.
 	Violated *Violation
@@ -49,8 +48,8 @@ type Outcome struct {
 	Paused bool
 	// Cut is set if the command was the step of a split that moves owners out of this shard.
 	Cut bool
-	// Decision is set for a Decide command. It is the first decision, which may
-	// not be the proposed one.
+	// Decision is a transaction's commit or abort, returned for a Decide command. The first
+	// decision wins, so it may differ from the proposed one.
 	Decision *Decision
 	// Emptied lists the partitions that the command has emptied for good. The log
 	// removes them with DropEmptied once the batch is committed.
@@ -73,7 +72,7 @@ type Machine struct {
 	barrier    atomic.Uint32
 	standalone bool // a single server, not a node of a cluster
 
-	loadingFilter atomic.Bool // set while ShardsToRecall loads a request filter
+	loadingFilter atomic.Bool // set while a goroutine loads a shard's filter of request ids
 }
 
 // shard is the in-memory state of one shard, which caches its own partition.
@@ -86,8 +85,8 @@ type shard struct {
 	epoch   uint64
 	windows map[ident.NodeID]*window
 	intents map[command.Tx]*intent
-	locks   locks                       // the keys that the intents have locked
-	deps    map[ident.ShardID]clock.Seq // highest seq of a prepare on each other shard; see txSummary
+	locks   locks                       // the keys that prepared transactions have locked
+	deps    map[ident.ShardID]clock.Seq // other shard -> its latest prepare of a commit here
 	maxKeys maxKeys
 	journal journal
 	split   shardSplit
@@ -98,7 +97,7 @@ type shard struct {
 	// lastRemoval is at or after the seq of the shard's latest removal of a dropped owner's rows.
 	lastRemoval clock.Seq
 
-	// The state that Seal has yet to write to the open batch.
+	// dirty is set if last has changed, and Seal has yet to write it to the open batch.
 	dirty         bool
 	summaryStored bool // the txSummary is unchanged since it was last written
 	touched       map[*tableState]struct{}
@@ -114,27 +113,26 @@ type tableState struct {
 	counted bool
 }
 
-// Key prefixes in a shard's own partition, each as "rest of the key -> value".
-// See docs/format/shard.md.
+// Key prefixes in a shard's own partition, as "rest of the key -> value"; see docs/format/shard.md.
 const (
-	keyApplied  = "a" // -> last applied seq
-	keyFence    = "f" // table id -> fence
-	keyGap      = "g" // end of a gap, exclusive -> last seq before it
+	keyApplied  = "a" // -> the shard's last applied seq
+	keyFence    = "f" // table id -> the table's schema version and state (a fence)
+	keyGap      = "g" // end of a range of skipped seqs, exclusive -> last seq before it
 	keyRequest  = "q" // request id -> seq, hash, result
-	keyExpiry   = "e" // seq, request id -> nothing
-	keyClients  = "n" // sender, bucket -> the last numbered request of some clients
-	keyWindow   = "h" // node -> the tickets of its latest log entries
-	keyEpoch    = "p" // -> highest epoch
-	keyBarrier  = "v" // -> newest format of commands, on the system shard
+	keyExpiry   = "e" // seq, request id -> nothing; orders request records for expiry
+	keyClients  = "n" // user, hash bucket -> last request number of each client in the bucket
+	keyWindow   = "h" // node -> ids of its latest log entries, to skip duplicates
+	keyEpoch    = "p" // -> highest leader epoch of an applied background command
+	keyBarrier  = "v" // -> newest command format that may be proposed; system shard only
 	keyIntent   = "t" // transaction -> seq of its prepare, command
 	keyResolved = "r" // transaction -> seq at which it was resolved
 	keyDecision = "d" // transaction -> decision, on the system shard
-	keySummary  = "w" // -> number of intents, seqs of other shards
+	keySummary  = "w" // -> number of unresolved transactions, prepare seqs on other shards
 	keyEntry    = "j" // span of time, table, owner -> nothing; a journal entry
 	keyJournal  = "k" // -> journal header: standalone or cluster, and where it begins
 	keyReadMark = "m" // hash of a table and an owner -> seq of the last commit that read them
 	keyRemoval  = "o" // hash of an owner -> seq of the last removal of their rows
-	keyAttempt  = "u" // -> attempt of a split, end of its pause
+	keyAttempt  = "u" // -> id of the latest split attempt, seq at which its write pause ends
 )
 
 // Open loads the state of all shards, and creates their partitions in a new store.
@@ -142,7 +140,8 @@ func Open(db *store.DB) (*Machine, error) {
 	m := &Machine{db: db, maxVersion: command.MaxVersion()}
 	m.shards.Store(new([]*shard))
 	last := db.LastShard()
-	for _, p := range db.Partitions() { // a snapshot of the system shard may be partly installed
+	// Look for shards beyond last: a half-installed system shard snapshot may not list them yet.
+	for _, p := range db.Partitions() {
 		if id, _ := p.Name.UserShard(); p.Name == keyspace.Shard(id) {
 			last = max(last, id)
 		}
@@ -228,7 +227,9 @@ func (s *shard) addTable(db *store.DB, f command.Fence) error {
 	if err != nil {
 		return err
 	}
-	t.table = table.Table{Part: part.Unguarded()} // checkOwners does the guard's job
+	// Turn off the store's check that an owner belongs to this shard, which can differ between
+	// replicas. checkOwners makes that check deterministically.
+	t.table = table.Table{Part: part.Unguarded()}
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 // maxKeys caches the highest primary key for the tables and owners with the latest inserts.
 type maxKeys struct {
 	known *simplelru.LRU[rowsOf, *maxKey]
-	batch uint64 // counts sealed batches, and so identifies the open one
+	batch uint64 // number of the open store batch; Seal increments it
 }
 
 type rowsOf struct {
@@ -58,7 +58,8 @@ func (s *shard) isAboveMaxKey(v *store.View, t *tableState, w *command.Write) (b
 	if k.complete {
 		return true, nil
 	}
-	if k.batch == s.maxKeys.batch { // the open batch may have a higher key, which v lacks
+	if k.batch == s.maxKeys.batch {
+		// k was cached during the open batch, which may hold a higher key that v lacks.
 		return false, nil
 	}
 	last, found, err := t.table.LastKey(v, w.User)

@@ -16,7 +16,7 @@ import (
 const (
 	clientBuckets    = 64
 	clientsPerBucket = 16
-	clientSize       = 24 // bytes: hash of the client, number, hash of the statement
+	clientSize       = 24 // bytes per client in a bucket: client hash, number, statement hash
 )
 
 var (
@@ -58,8 +58,8 @@ func (n numbered) find(bucket []byte) int {
 	return -1
 }
 
-// recallNumbered refuses a numbered request whose client has already written with that number
-// or a higher one, and then reports found. It is the fallback for requests that have no record.
+// recallNumbered refuses a request if its client has already written with the same or a higher
+// request number, and then reports found. It detects retries whose request record has expired.
 func recallNumbered(get func(key []byte) ([]byte, bool, error), r *command.Request) (
 	out Outcome, found bool, err error,
 ) {

@@ -51,13 +51,13 @@ func (s *shard) markReads(b *store.Batch, writes []command.Write, seq clock.Seq)
 	}
 }
 
-// checkUnread refuses w if its table and owner were marked after the seq w.Expect.
-// Marks in intents count too, because their reads may have been validated already.
+// checkUnread refuses w if a commit has read its table and owner, or removed the owner, after the
+// seq w.Expect. Reads by prepared transactions count too, since they may be validated already.
 func (s *shard) checkUnread(b *store.Batch, v *store.View, w *command.Write) (Outcome, error) {
 	refusal := targetWasRead
 	switch {
 	case w.Table == 0 && w.Expect >= max(s.lastRemoval, s.split.Born):
-		return Outcome{}, nil // no removal since; this saves most inserts a store read
+		return Outcome{}, nil // no owner was removed since w.Expect; skip the store read
 	case w.Table == 0:
 		refusal = ownerWasRemoved
 	case s.isPrepared(command.MarkRead, w):

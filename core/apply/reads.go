@@ -46,9 +46,9 @@ type readValidator struct {
 	journal journal
 	intents []*command.Command // the prepared writes of other transactions
 
-	staged   map[keyspace.Name][][]byte // cache for stagedKeys
+	staged   map[keyspace.Name][][]byte // per partition, the sorted keys that batch writes
 	examined int
-	extra    int // how far large conditions have raised the limit on examined
+	extra    int // keys that large reads may examine beyond maxValidatedKeys
 }
 
 // checkReads refuses a command whose reads are out of date.
@@ -91,8 +91,8 @@ func (m *Machine) ValidateReads(v *store.View, c *command.Command, own command.T
 	return out, nil
 }
 
-// validateReads checks the read conditions of c, considering only the intents
-// whose key counts accepts.
+// validateReads checks the read conditions of c against v. It ignores a prepared transaction if
+// counts returns false for its store key.
 func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([]byte) bool) (
 	out Outcome, err error,
 ) {
@@ -186,7 +186,8 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 	}
 	if overlaps, err := r.overlaps(t, w.User, read, changed); overlaps || err != nil {
 		if read.Large && errors.Is(err, errTooManyKeys) {
-			return lockedByIntent, nil // as for an overlap, so that the order of keys doesn't matter
+			// Refuse too many keys like an overlap, so that the order of keys doesn't matter.
+			return lockedByIntent, nil
 		}
 		return lockedByIntent, err
 	}
@@ -198,7 +199,8 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 func (r *readValidator) changedKeys(t table.Table, w *command.Write, anyOwner bool) (
 	keys map[string]struct{}, complete bool, err error,
 ) {
-	trimmed, err := t.Trimmed(r.view) // the view suffices: a trim is alone in its batch
+	// The open batch can be ignored here, because a history trim is always alone in its batch.
+	trimmed, err := t.Trimmed(r.view)
 	if err != nil || trimmed > w.Expect {
 		return nil, false, err
 	}

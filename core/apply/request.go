@@ -82,9 +82,8 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 	return it.Err()
 }
 
-// Recall looks up a request in a shard's own partition p, so that a retry need
-// not be planned. If found, the outcome has the saved result or an error.
-// Records that have expired at now are ignored.
+// Recall looks up a request in a shard's own partition p, so that a retry need not be planned. If a
+// record is found that has not expired at now, the outcome has the saved result or an error.
 func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
@@ -95,8 +94,7 @@ func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq)
 	return recallNumbered(get, r)
 }
 
-// recallRecent looks for a request among the records of the last day. get reads
-// a key of the shard's own partition.
+// recallRecent looks for a request's record of the last day. get reads the shard's own partition.
 func recallRecent(get func(key []byte) ([]byte, bool, error), r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {

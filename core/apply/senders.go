@@ -45,9 +45,9 @@ const (
 	// loadStepKeys limits the store keys that one step of loading a filter reads.
 	loadStepKeys = 1024
 
-	// firstStatement follows the sender in the id of a request's first statement.
+	// firstStatement is the statement number 1 and its terminator, as they appear in a request id.
 	firstStatement = "1\x00"
-	// numberedPrefix starts the ids that command.IsNumbered accepts.
+	// numberedPrefix starts a request id that holds a client's name and an increasing number.
 	numberedPrefix = "kalam-seq:"
 )
 
@@ -72,7 +72,7 @@ func (b *filterBlock) wordsOf(hash uint64) (words [3]*atomic.Uint32) {
 
 // match returns a bit mask of the block's shards that may have a record of the request.
 func (b *filterBlock) match(k filterKey) uint32 {
-	shards := b.loading.Load() // read this first, because loading may end during the lookup
+	shards := b.loading.Load() // a loading shard always matches; read first, as loading may end now
 	if k.client != k.record {
 		shards |= b.matchHash(k.client)
 	}
@@ -82,7 +82,7 @@ func (b *filterBlock) match(k filterKey) uint32 {
 func (b *filterBlock) matchHash(hash uint64) uint32 {
 	words := b.wordsOf(hash)
 	shards := words[0].Load()
-	if shards != 0 { // usually 0, which saves two cache misses
+	if shards != 0 { // the first word usually rules out all shards, which saves two cache misses
 		shards &= words[1].Load() & words[2].Load()
 	}
 	return shards
@@ -93,7 +93,7 @@ func (b *filterBlock) matchHash(hash uint64) uint32 {
 type senders struct {
 	block   *filterBlock
 	bit     uint32
-	highest *[senderBuckets]atomic.Uint64 // the highest rank of a request id in each bucket
+	highest *[senderBuckets]atomic.Uint64 // per bucket of users, the highest rank(request id)
 
 	mu   sync.Mutex // guards next, and changes of the shard's bit in block.loading
 	next *string    // the key at which loading continues; nil if it is complete
@@ -101,8 +101,7 @@ type senders struct {
 
 var senderSeed = maphash.MakeSeed()
 
-// senderOf returns the prefix of a request id that names the caller and the
-// user acted for. It is "" for an id of another form.
+// senderOf returns a request id's prefix that names the caller and the user acted for, or else "".
 func senderOf(id string) string {
 	_, rest, _ := strings.Cut(id, "\x00")
 	if _, rest, ok := strings.Cut(rest, "\x00"); ok {
@@ -111,8 +110,7 @@ func senderOf(id string) string {
 	return ""
 }
 
-// splitID splits a request id into head, the sender and statement number, and
-// own, the id that the client has chosen.
+// splitID splits a request id into head, its users and statement number, and own, the client's id.
 func splitID(id string) (head, own string, ok bool) {
 	sender := senderOf(id)
 	_, own, ok = strings.Cut(id[len(sender):], "\x00")
@@ -132,7 +130,7 @@ func clientPrefix(id string) (prefix string, ok bool) {
 // clientHash returns the hash that identifies a client of numbered requests in its stored bucket.
 func clientHash(client string) uint64 {
 	h := fnv.New64a()
-	h.Write([]byte(client)) // a hash never returns an error
+	h.Write([]byte(client))
 	return h.Sum64()
 }
 
@@ -141,9 +139,9 @@ func mix(hash uint64) uint64 { return maphash.Comparable(senderSeed, hash) }
 
 // filterKey holds the values by which a request id is looked up in the filters.
 type filterKey struct {
-	record uint64 // the hash of its sender or clientPrefix
-	client uint64 // the hash of its client, or record if it has none
-	rank   uint64 // see rank; 0, which always passes, if numbered or not a first statement
+	record uint64 // hash of the id's prefix, which names the user or the numbering client
+	client uint64 // hash of the client that numbers its requests, or else equal to record
+	rank   uint64 // rank of the id; 0, which passes every filter, if numbered or not statement 1
 }
 
 func filterKeyOf(id string) filterKey {
@@ -199,8 +197,7 @@ func (s *senders) add(id string) {
 	}
 }
 
-// addStored adds a key of the shard's own partition to the filter, if it is a
-// request record or a bucket of clients.
+// addStored adds a stored key to the filter, if it holds a request record or clients' numbers.
 func (s *senders) addStored(key string, val []byte) {
 	if id, ok := strings.CutPrefix(key, keyRequest); ok {
 		s.add(id)
@@ -237,7 +234,7 @@ func (s *senders) resumeLoad(db *store.DB, p store.Partition) error {
 	if from == nil {
 		return nil
 	}
-	v := db.View() // after reading s.next, so that v has the data being loaded
+	v := db.View() // take the view after reading s.next, so that it has the data being loaded
 	defer v.Release()
 	return s.loadStep(v, p, from)
 }
@@ -246,7 +243,7 @@ func (s *senders) loadStep(v *store.View, p store.Partition, from *string) error
 	next, err := s.addFrom(v, p, *from)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && s.next == from { // otherwise load has restarted meanwhile
+	if err == nil && s.next == from { // drop the progress if a snapshot has restarted the load
 		if s.next = next; next == nil {
 			s.block.loading.And(^s.bit)
 		}
@@ -286,7 +283,7 @@ func (s *senders) addFrom(v *store.View, p store.Partition, from string) (*strin
 			if !keys.Next() {
 				return &key, keys.Err()
 			}
-			s.addStored(string(keys.Key()), nil) // the last one has the highest rank
+			s.addStored(string(keys.Key()), nil) // the user's last id in key order is the highest
 		}
 	}
 	return &from, nil
@@ -322,7 +319,7 @@ func (m *Machine) ShardsToRecall(id string) (shards []ident.ShardID) {
 	}
 	if loading != nil && m.loadingFilter.CompareAndSwap(false, true) {
 		defer m.loadingFilter.Store(false)
-		// After an error the shard still matches, and one damaged shard must not fail all writes.
+		// Ignore the error: an unloaded filter matches every request, which is only slower.
 		_ = loading.senders.resumeLoad(m.db, loading.part)
 	}
 	return shards

@@ -18,7 +18,7 @@ type shardSplit struct {
 	store.SplitState
 	initial int       // the number of user shards that the store was created with
 	attempt clock.Seq // the latest split attempt that was begun, paused or aborted here
-	pause   clock.Seq // the seq until which that attempt has paused writes, or 0
+	pause   clock.Seq // the seq until which a split has paused the shard's writes, or 0
 }
 
 func (s *shard) loadSplit(v *store.View) (err error) {
@@ -61,8 +61,8 @@ func (x *shardSplit) refuses(id ident.ShardID, w *command.Write) bool {
 	return !x.has(id, w.User)
 }
 
-// checkOwners refuses a command for an owner who belongs to another shard. It replaces the store's
-// own guard, which depends on this node's replica of the system shard and so is not deterministic.
+// checkOwners refuses a command for an owner who belongs to another shard. The store's own check of
+// owners can't be used: it reads this node's replica of the system shard, so replicas may differ.
 func (s *shard) checkOwners(c *command.Command) Outcome {
 	x := &s.split
 	if x.Count == x.initial {
@@ -108,7 +108,8 @@ func (s *shard) admitDuringSplit(c *command.Command) Outcome {
 		ok = x.Count == 0 && step.Attempt == x.attempt
 	case command.SplitPause:
 		ok = step.Attempt >= x.attempt
-	case command.SplitCut: // without an attempt, it repairs a shard that has lost its cut
+	case command.SplitCut:
+		// A cut hands owners to the new shard. Attempt 0 repeats a cut that this shard has lost.
 		ok = step.State.Count > x.Count && (step.Attempt == 0 ||
 			step.Attempt == x.attempt && x.pause > 0 && len(s.intents) == 0)
 	case command.SplitPrune:

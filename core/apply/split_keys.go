@@ -29,7 +29,7 @@ func Inherits(key []byte, moves func(ident.UserID) bool) bool {
 	return len(key) > 0 && strings.IndexByte(inherited, key[0]) >= 0
 }
 
-// Fences returns a shard's fences, one for each table it has had. p is the shard's own partition.
+// Fences returns the stored state of each table that a shard has had. p is its own partition.
 func Fences(v *store.View, p store.Partition) (list []command.Fence, err error) {
 	err = scanPrefix(v, p, keyFence, func(_, val []byte) error {
 		f, err := parseFence(val)
@@ -39,8 +39,7 @@ func Fences(v *store.View, p store.Partition) (list []command.Fence, err error) 
 	return list, err
 }
 
-// clearShard deletes the data that an earlier split attempt has copied to a new
-// shard, and returns the partitions of its tables.
+// clearShard deletes an earlier split attempt's data in a new shard, and returns its partitions.
 func (m *Machine) clearShard(b *store.Batch, s *shard) (emptied []keyspace.Name) {
 	for _, t := range s.tables {
 		if part, ok := m.db.Partition(t.fence.Partition); ok {
@@ -63,7 +62,7 @@ func (m *Machine) editKeys(b *store.Batch, v *store.View, s *shard, step *comman
 		return s.editOwnKeys(b, step)
 	}
 	t := s.tables[step.Table]
-	part, err := m.db.CreatePartition(t.fence.Partition) // a dropped table's partition may be missing
+	part, err := m.db.CreatePartition(t.fence.Partition) // a dropped table may have none
 	if err != nil {
 		return err
 	}
@@ -119,8 +118,7 @@ type keyEditor struct {
 	rows, cold int
 }
 
-// count updates the row counts for a write of value, or a delete if it is nil.
-// Call it before staging the write.
+// count updates the row counts for a put of value, or a delete if nil. Call it before the write.
 func (e *keyEditor) count(key, value []byte) error {
 	if lo, _ := row.RowSpace(); !bytes.HasPrefix(key, lo) {
 		return nil

@@ -23,11 +23,11 @@ type Ticket struct {
 // Verdict is the result of [Machine.Once]: whether to apply a log entry.
 type Verdict uint8
 
-// The verdicts.
+// The verdicts on a log entry.
 const (
-	First  Verdict = iota // apply the entry
-	Again                 // it was applied before: skip it
-	Behind                // too old to check for a duplicate: skip it
+	First  Verdict = iota // the entry is new: apply it
+	Again                 // the entry was applied before: skip it
+	Behind                // the entry is too old to check for a duplicate: skip it
 )
 
 // ticketWindow is the number of a node's latest tickets that a shard remembers.
@@ -37,8 +37,8 @@ const ticketWindow = 1024
 // window is a sliding bitmap of the ticket numbers from one node that a shard has applied.
 type window struct {
 	run, highest uint64
-	seen         [ticketWindow / 64]uint64 // one bit for each number, modulo ticketWindow
-	dirty        bool                      // changed since the last Seal
+	seen         [ticketWindow / 64]uint64 // one bit per applied ticket number, modulo ticketWindow
+	dirty        bool                      // the window has changed since Seal last stored it
 }
 
 // record marks a ticket as applied and returns First, unless it is a duplicate or too old.

@@ -15,11 +15,11 @@ import (
 
 // savedResult is a statement's result as JSON in its request record. A retry is answered from it.
 type savedResult struct {
-	flowOrigin // must be first: recordedOrigin recognizes it by the JSON's prefix
+	flowOrigin // must be the first field: recordedOrigin looks only at the start of the JSON
 
 	Affected int64         `json:"affected"`
 	Shard    ident.ShardID `json:"shard"`
-	Empty    bool          `json:"empty,omitempty"` // nothing was written
+	Empty    bool          `json:"empty,omitempty"` // the statement wrote no rows
 	Returned *savedRows    `json:"returned,omitempty"`
 	InsertID *int64        `json:"insert_id,omitempty"` // the value of LAST_INSERT_ID()
 	Warnings []string      `json:"warnings,omitempty"`
@@ -65,7 +65,7 @@ func saveRows(planned *result.Result, writes, room int) (*savedRows, error) {
 			}
 			row[i] = savedValue{v.Kind(), text}
 			if v.Kind() == value.Enum {
-				row[i].Kind = value.Text // decoding an enum would need its type
+				row[i].Kind = value.Text // decoding an enum value would need its type
 			}
 			size += len(text) + len(`{"k":12,"v":},`)
 		}
@@ -80,8 +80,7 @@ func saveRows(planned *result.Result, writes, room int) (*savedRows, error) {
 	return r, nil
 }
 
-// encodeResult returns a statement's savedResult as JSON. To stay within
-// command.MaxResult bytes, it drops the rows of RETURNING.
+// encodeResult returns a savedResult as JSON, dropping RETURNING rows to fit command.MaxResult.
 func encodeResult(planned *result.Result, shard ident.ShardID, writes int, from flowOrigin,
 	insertID *int64, files ...NewFile,
 ) (b []byte, err error) {
@@ -93,7 +92,7 @@ func encodeResult(planned *result.Result, shard ident.ShardID, writes int, from 
 	b, err = o.encode()
 	tooLarge := func() bool { return err == nil && len(b) > command.MaxResult && o.Returned != nil }
 	if from.Depth > 0 && o.Returned != nil && (o.Returned.Dropped || tooLarge()) {
-		// The later steps of a flow use only the first row.
+		// A flow's RETURNING rows are too large to save. Keep the first, which its later steps use.
 		if o.Returned, err = saveRows(firstRow(planned), writes, command.MaxResult); err != nil {
 			return nil, err
 		}
@@ -117,11 +116,10 @@ func firstRow(planned *result.Result) *result.Result {
 	return &result.Result{Columns: planned.Columns, Returned: &first}
 }
 
-// encode returns the result as JSON. Unlike json.Marshal, it does not escape <,
-// > and &, so the text of JSON values is preserved.
+// encode returns the result as JSON without escaping <, > and &, to keep the text of JSON values.
 func (o *savedResult) encode() ([]byte, error) {
 	if o.Returned == nil && o.Files == nil && o.flowOrigin == (flowOrigin{}) && !o.Empty &&
-		o.Warnings == nil { // fast path for most writes
+		o.Warnings == nil { // most results have only these numbers, so skip the JSON encoder
 		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
 		b = strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10)
 		if o.InsertID != nil {
@@ -196,8 +194,7 @@ func answerOf(planned *result.Result, shard ident.ShardID, seq clock.Seq) Answer
 	return a
 }
 
-// Answer returns the saved result or error of the earlier attempt, which must
-// have been a single statement.
+// Answer returns the earlier attempt's saved result or error. It must have been a single statement.
 func (e *Earlier) Answer() (Answer, error) {
 	if err := errorOf(e.result); err != nil {
 		return Answer{}, err

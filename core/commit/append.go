@@ -27,8 +27,8 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 		return nil
 	}
 	t := one.Table
-	// Small rows are shortened too if the table has an embedding, whose appends are all
-	// planned as updates, or a history, which shows consecutive appends as one change.
+	// A small update is not worth converting, unless the table has an embedding column (whose
+	// appends are all planned as updates) or a history (which merges consecutive appends).
 	if !t.HasEmbed() && t.History == 0 && len(one.Payload) < minShortenedBytes {
 		return nil
 	}

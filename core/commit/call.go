@@ -24,8 +24,8 @@ import (
 // The steps of a procedure are collected in a Transaction, but to the client a CALL is a single
 // statement: it has one result, is planned again after a conflict, and writes nothing if it fails.
 
-// EndCall replaces the results of the statements since sp with the single
-// result of the CALL that ran them. repeatable is as in [Writer.Add].
+// EndCall replaces the results of the statements since sp with the single result of the CALL that
+// ran them. If repeatable is set, it saves the call's rows and warnings for a retry.
 func (tx *Transaction) EndCall(sp *Savepoint, call *result.Result, repeatable bool) (
 	Answer, error,
 ) {
@@ -41,16 +41,15 @@ func (w *Writer) RequireMember(tx *Transaction, g ident.GroupID, m group.Member)
 	}
 }
 
-// WaitForOwner joins a queue for a whole owner, which serializes that owner's
-// procedure calls on this node. It must be the Turn's first wait. This queue sorts
-// before all rows, so the statement keeps its position when it later waits for a row.
+// WaitForOwner waits in a queue for a whole owner, which serializes that owner's procedure calls on
+// this node. It must be the statement's first wait. This queue is ordered before all row queues, so
+// the statement keeps its position when it later waits for a row.
 func (t *Turn) WaitForOwner(ctx context.Context, owner ident.UserID) error {
 	return t.acquire(ctx, rowID{user: owner})
 }
 
-// WriteCall is Write for a CALL whose steps were added to tx, which may span
-// shards. st.Planned is the call's result, and has no writes. seqs lists
-// "shard:seq" for each written shard, separated by commas.
+// WriteCall is Write for a CALL whose steps were added to tx, which may span shards. st.Planned is
+// the call's result, without writes. seqs has a "shard:seq" per written shard, joined by commas.
 func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) (
 	_ Outcome, _ Answer, seqs string, _ error,
 ) {
@@ -126,8 +125,7 @@ func (w *Writer) callOutcome(st *Statement, c *command.Command, out apply.Outcom
 	return w.statementOutcome(st, c, len(c.Writes), out)
 }
 
-// AddSystemWrites adds writes for the system shard to tx. They are committed
-// only if tx writes a row.
+// AddSystemWrites adds writes for the system shard, which are committed only if tx writes a row.
 func (tx *Transaction) AddSystemWrites(writes []writeset.Write) {
 	for _, one := range system.Planned(writes) {
 		tx.addExtraWrite(ident.SystemShard, one)

@@ -31,7 +31,7 @@ func (w *Writer) Claim(ctx context.Context, request *Request) (release func(), e
 	}
 }
 
-// RecallChange returns the message that RecordChange has saved for a request, which may be nil.
+// RecallChange returns the saved result message of a schema or account change. request may be nil.
 func (w *Writer) RecallChange(request *Request) (message string, found bool, err error) {
 	if request == nil {
 		return "", false, nil
@@ -54,7 +54,7 @@ const recordTimeout = time.Minute
 
 // RecordChange saves the result message of a completed change for retries, even if ctx has ended.
 func (w *Writer) RecordChange(ctx context.Context, request *Request, message string) error {
-	// A change such as CREATE INDEX may have outlasted the statement's timeout.
+	// Use a new timeout, since a change such as CREATE INDEX may have outlasted the statement's.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	out, err := replica.Propose(ctx, w.Log, &command.Command{

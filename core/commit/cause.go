@@ -22,9 +22,9 @@ import (
 // request record names that user. This is done only for rows that may lead to a model call,
 // and a write without a request id then gets a record too. See docs/adr/0124-who-pays.md.
 
-// cause names the users behind a request's changes. A model's tools run with the
-// rights of Writer. Payer is only charged for model calls, so it may also stand
-// for anonymous visitors, or be the user at the start of a chain of flows.
+// cause names the users behind a request's changes. The tools of an AI model that a change triggers
+// run with the rights of Writer. Payer is only charged for model calls, so it may also stand for
+// anonymous visitors, or be the user at the start of a chain of flows.
 type cause struct {
 	Writer ident.UserID `json:"writer,omitempty"`
 	Payer  ident.UserID `json:"payer,omitempty"`
@@ -74,14 +74,13 @@ func (w *Writer) causeOf(st *Statement) (c cause) {
 	return c
 }
 
-// withCause returns a copy of r that records c, or r itself if c is empty. If r
-// is nil, it creates a request with a random id.
+// withCause returns a copy of r that records c, or r if c is empty. A nil r gets a random id.
 func (r *Request) withCause(c cause) *Request {
 	user := cmp.Or(c.Writer, c.Payer)
 	switch {
 	case user == "":
 		return r
-	case r == nil: // the id begins with the user, so that an erasure finds it
+	case r == nil: // start the new id with the user, so that erasing the user finds the record
 		return &Request{id: string(user) + "\x00\x00\x00" + rand.Text(), cause: c}
 	}
 	named := *r
@@ -110,7 +109,7 @@ func (w *Writer) noteCause(tx *Transaction, st *Statement) {
 // It is written in the same batch as the change, so every replica has it, even after a crash.
 type flowOrigin struct {
 	Depth   int `json:"depth,omitempty"`
-	Changes int `json:"changes,omitempty"` // number of changed rows; the last has the record's seq
+	Changes int `json:"changes,omitempty"` // rows changed; their seqs end at the record's seq
 
 	cause
 }
@@ -128,13 +127,12 @@ func (r *Request) forNextShard() *Request {
 	if r.Depth == 0 {
 		return nil
 	}
-	caller, _, _ := strings.Cut(r.id, "\x00") // keep the user, so that an erasure finds the record
+	caller, _, _ := strings.Cut(r.id, "\x00") // the id's user, by which an erasure finds the record
 	return &Request{id: caller + "\x00\x00\x00" + rand.Text(), Depth: r.Depth}
 }
 
-// DepthAt returns the length of the chain of flows that led to a shard's change
-// at seq. It is 0 for a client's change, and if the request record has expired.
-// It is below AliasDepth for an imported row.
+// DepthAt returns the length of the chain of flows that led to a shard's change at seq: 0 for a
+// client's change or an expired request record, and below AliasDepth for an imported row.
 func DepthAt(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
 	o, err := recordedOrigin(v, shard, seq)
 	if o.Depth == AliasDepth {
@@ -143,7 +141,7 @@ func DepthAt(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
 	return o.Depth, err
 }
 
-// AliasDepth is the Depth of a request with which the server replaces an author by an alias.
+// AliasDepth is the Request.Depth that marks the server's replacing of a row's author by an alias.
 const AliasDepth = -1
 
 // ReplacedAuthor reports whether the change at seq replaced an author by an

@@ -56,10 +56,9 @@ type Parts struct {
 	Remote *remoteshard.Shards
 	// InCluster is set if other nodes may propose commands too.
 	InCluster bool
-	// NeedsWriter reports whether a change to an owner's rows of a table must
-	// record Statement.Writer. It may be nil.
+	// NeedsWriter, if set, reports whether a change to an owner's rows must record who made it.
 	NeedsWriter func(*ddl.Table, ident.UserID) bool
-	// NeedsPayer reports whether such a change must record Statement.Payer. It may be nil.
+	// NeedsPayer, if set, reports whether a change to an owner's rows must record Statement.Payer.
 	NeedsPayer func(*ddl.Table, ident.UserID) bool
 }
 
@@ -67,7 +66,7 @@ type Parts struct {
 type Writer struct {
 	Parts
 	turns          rowQueues
-	runningChanges sync.Map // request id -> channel that is closed on release; see Claim
+	runningChanges sync.Map // request id -> channel that is closed when its schema change ends
 	conflicts      atomic.Int64
 	logTimes       histogram.Durations // how long each proposal waited for the log
 }
@@ -96,8 +95,8 @@ func (w *Writer) Took() histogram.Counts { return w.logTimes.Counts() }
 type Statement struct {
 	View    *store.View // the snapshot on which the writes were planned
 	Planned *result.Result
-	Request *Request     // nil if the client sent no request id
-	Owner   ident.UserID // its shard records the request if there are no writes
+	Request *Request     // identifies the statement for retries; nil without a request id
+	Owner   ident.UserID // the user whose shard records the request if nothing is written
 	// User is the acting user, whose role in a group limits the writes to its rows. It is
 	// "" for the server itself, a dba or a service, which may change all of a group's rows.
 	User ident.UserID
@@ -105,7 +104,7 @@ type Statement struct {
 	Writer ident.UserID
 	// Payer is the user who pays for model calls that the writes trigger, or ""; see [PayerAt].
 	Payer ident.UserID
-	// Turn holds the statement's queue positions across attempts. Add does not need it.
+	// Turn holds the statement's positions in the queues for contended rows. Writer.Add ignores it.
 	Turn *Turn
 	// Origin is the author and label that a table's history stores with the writes. It may be nil.
 	Origin *row.Origin
@@ -121,7 +120,7 @@ type Statement struct {
 	Stores bool
 	// RecordsInsertID saves the value of LAST_INSERT_ID() with the result, for a retry.
 	RecordsInsertID bool
-	// Beside are extra writes for the same commit, such as a file's metadata or a flow's checkpoint.
+	// Beside are extra writes for the same commit, such as file metadata or a flow's checkpoint.
 	Beside []command.Write
 	// Before, if not nil, is called just before the writes are proposed. undo is called
 	// if the proposal fails or is refused, or if the request turns out to be a retry.
@@ -131,8 +130,7 @@ type Statement struct {
 // Outcome is the result of one attempt to commit a Statement. It is valid only without an error.
 type Outcome uint8
 
-// The outcomes. After Contested, Outdated and Misjudged nothing was written,
-// and the caller must plan the statement again.
+// The outcomes. After Contested, Outdated or Misjudged nothing was written: the caller plans again.
 const (
 	Written   Outcome = iota
 	Repeated          // an earlier attempt with this request id was committed
@@ -261,7 +259,8 @@ func (w *Writer) statementOutcome(
 	case out.Repeat:
 		a, err := earlier(c.Shard, out).Answer()
 		return Repeated, a, err
-	case out.Locked, store.IsMoved(out.Err): // ProposeAll has already retried a locked command
+	case out.Locked, store.IsMoved(out.Err):
+		// The log has already retried a locked command, and a moved owner is on another shard.
 		return 0, Answer{}, out.Err
 	case out.Stale:
 		w.conflicts.Add(1)
@@ -275,7 +274,7 @@ func (w *Writer) statementOutcome(
 		st.Turn.lostRead(read.Table, read.User)
 		return Contested, Answer{}, nil
 	case fault.Is(out.Err, fault.DuplicateKey) && len(st.OwnReads.Reads()) > 0:
-		// The key may be computed from rows that were read, such as MAX(id) + 1, so plan again.
+		// The duplicate key may be computed from outdated reads, as in MAX(id) + 1, so plan again.
 		w.conflicts.Add(1)
 		read := st.OwnReads.Reads()[0]
 		st.Turn.lostRead(read.Table, read.Owner)
@@ -333,7 +332,7 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 			return nil, err
 		}
 	}
-	if len(writes) == 0 { // only the request is recorded
+	if len(writes) == 0 { // with no rows to write, the command only records the request
 		c.Shard = layout.Of(st.Owner)
 	}
 	requireOwners(owners, layout, c)

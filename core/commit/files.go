@@ -20,7 +20,7 @@ import (
 // restore them with UNDO. A write that detaches a content from its row stores a Loose
 // note in the same command, so that the sweep can delete the content once no row uses it.
 
-// Loose is a note for the sweep: a row of a files table has stopped using a content or an upload.
+// Loose is a note for the file garbage collector: a file's row has released a content or upload.
 type Loose struct {
 	Sum    string `json:"sha256,omitempty"` // checksum of the content
 	Upload string `json:"of,omitempty"`     // id of an unfinished upload
@@ -72,7 +72,7 @@ func (w *Writer) fileWrites(ctx context.Context, st *Statement, pending *writese
 		if note == (Loose{}) {
 			continue
 		}
-		// The row's seq would not make the name unique: a restored copy of the row has the same.
+		// Name the note by the time, not the row's seq, which a restored copy of the row shares.
 		id := old[one.Table.Column(ddl.FileID)].Str()
 		name := fmt.Sprintf("%s%s %s", LoosePrefix, id, w.Clock.Now())
 		put, err := catalog.KeptUploads.Of(one.User).Put(name, note, 0)
@@ -88,8 +88,7 @@ func (w *Writer) fileWrites(ctx context.Context, st *Statement, pending *writese
 	return notes, nil
 }
 
-// releasedContent returns the content or upload that a write detaches from the
-// file row old, or the zero value if the row keeps it.
+// releasedContent returns the content or upload that a write detaches from file row old, if any.
 func (w *Writer) releasedContent(one *writeset.Write, old []value.Value) (Loose, error) {
 	t := one.Table
 	sum := old[t.Column(ddl.FileSum)]

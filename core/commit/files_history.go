@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// keepInHistory returns a note that protects the content of the file row old from the
-// sweep while the table's history can still restore it. Package labels has the invariants.
+// keepInHistory returns a note that protects the content of the file row old from garbage
+// collection while the table's history can still restore it. Package labels has the invariants.
 func (w *Writer) keepInHistory(one *writeset.Write, old []value.Value) ([]command.Write, error) {
 	t := one.Table
 	sum := old[t.Column(ddl.FileSum)]
@@ -34,8 +34,8 @@ func (st *Statement) restoresFile(one *writeset.Write) bool {
 	return st.Origin != nil && st.Origin.Kind == row.ByUndo && one.Op != row.Delete
 }
 
-// reclaimContent returns the write that protects the content of a restored file from the sweep. It
-// fails if the content is gone.
+// reclaimContent returns the write that protects the content of a file that UNDO restores from
+// garbage collection. It fails if the content is gone.
 func (w *Writer) reclaimContent(st *Statement, one *writeset.Write, old []value.Value) (
 	[]command.Write, error,
 ) {
@@ -48,7 +48,7 @@ func (w *Writer) reclaimContent(st *Statement, one *writeset.Write, old []value.
 		return nil, w.mayChangeFile(one, old)
 	}
 	sum, contents := vals[column].Str(), catalog.KeptContents.On(w.shardOf(one.User)).Of(one.User)
-	var content map[string]json.RawMessage // a files.Content
+	var content map[string]json.RawMessage // the content's stored record, a files.Content
 	seq, err := contents.Get(w.DB, st.View, sum, &content)
 	if err != nil {
 		return nil, err

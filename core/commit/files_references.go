@@ -29,7 +29,7 @@ type NewFile struct {
 	ID     string
 	Sum    string           // checksum of the content
 	Row    []writeset.Write // the insert into the files table
-	Beside []command.Write  // the records of the content, from core/files
+	Beside []command.Write  // the writes that record the file's content, from core/files
 
 	referenced bool // a row of the statement refers to the file
 }
@@ -88,7 +88,7 @@ func (w *Writer) newFileWrites(st *Statement) (
 				"FILE('name') can only be stored in a column of type FILE; nothing was written")
 		}
 		writes := system.Planned(f.Row)
-		if f.Row[0].Table.History > 0 { // so that an UNDO of the rows removes the file too
+		if f.Row[0].Table.History > 0 { // label the file's row too, so that UNDO removes it
 			f.Row[0].Origin, writes[0].Origin = st.Origin, st.Origin
 		}
 		if err := w.indexWrites(st.View, f.Row, writes); err != nil {
@@ -161,7 +161,7 @@ func (w *Writer) referenceFile(
 		put, err := fileNotes.Put(HeldPrefix+id.Str(), struct{}{}, 0)
 		return system.Planned([]writeset.Write{put}), err
 	}
-	// The errors in this file quote no id, because the caller may lack SELECT on its source.
+	// These errors don't quote the file id: it may come from a column that the caller can't SELECT.
 	missing := fault.New(fault.FileNotFound, "column %s must hold a file id, but its value is not "+
 		"the id of a file owned by %s; upload the file first, and use its id from %s.%s, or use "+
 		"NULL for a file that was deleted",
@@ -185,7 +185,7 @@ func (w *Writer) referenceFile(
 	}
 	exists := found && !rec.Deleted
 	own := cmp.Or(st.Planned.Writes.Lookup(t.ID, one.User, pk), lookup(pending, t, one.User, pk))
-	if own != nil && own.Op != 0 { // an undo restores or removes a file together with its rows
+	if own != nil && own.Op != 0 { // this commit also writes the file's row, as UNDO does
 		exists = own.Op != row.Delete
 	}
 	if !exists {
@@ -197,7 +197,9 @@ func (w *Writer) referenceFile(
 	}
 	put, err := fileNotes.Put(HeldPrefix+id.Str(), struct{}{}, seq)
 	notes := system.Planned([]writeset.Write{put})
-	if seq == 0 && (own == nil || own.Op == 0) { // a write of the file's row checks this itself
+	// The first reference has no note that a concurrent deletion would change, so require the
+	// file's row to be unchanged. If the commit writes that row, the write checks it already.
+	if seq == 0 && (own == nil || own.Op == 0) {
 		notes = append(notes, command.Write{Table: t.ID, Schema: t.Version, Op: command.Check,
 			User: one.User, PK: pk, Expect: rec.Seq})
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// keyWrites returns the foreign key conditions and the AUTO_INCREMENT counter
-// updates for the writes that belong to a shard.
+// keyWrites returns the foreign key conditions and AUTO_INCREMENT updates for a shard's writes.
 func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []command.Write {
 	var conditions constraints.Conditions
 	for i := range writes {
@@ -21,8 +20,8 @@ func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []comma
 	return conditions.Writes()
 }
 
-// checkSameKeys fails if a transaction writes a row again after its table, which has
-// foreign keys, was altered. The first write may have missed a new key; see checkSameRules.
+// checkSameKeys fails if a transaction writes a row again after its table, which has foreign keys,
+// was altered. The commit would not notice that the first write was not checked against a new key.
 func (w *Writer) checkSameKeys(tx *Transaction, st *Statement) error {
 	cat := w.Catalog.Snapshot()
 	for one := range st.Planned.Writes.All() {
@@ -38,8 +37,8 @@ func (w *Writer) checkSameKeys(tx *Transaction, st *Statement) error {
 	return nil
 }
 
-// queuedParentsLocked appends to rows the parent rows that w refers to and that have a queue.
-// Without waiting there, a stream of new child rows could starve the deletion of their parent.
+// queuedParentsLocked appends to rows the foreign key parents of w for which statements are queued.
+// Unless w waits in those queues, a stream of new child rows could starve their parent's deletion.
 func (t *rowQueues) queuedParentsLocked(rows []rowID, w *writeset.Write) []rowID {
 	if w.Keys == nil {
 		return rows

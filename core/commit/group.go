@@ -55,7 +55,8 @@ func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset
 		if err := w.checkRestoredAuthor(st, one, role); err != nil {
 			return nil, err
 		}
-		if one.Op == row.Append { // an append has no expected seq, so pin the checked row
+		if one.Op == row.Append {
+			// An append has no expected seq, so require that the checked row is unchanged.
 			checks = append(checks, command.Write{Table: one.Table.ID, Schema: one.Table.Version,
 				Op: command.Check, User: one.User, PK: one.PK, Expect: seq})
 		}
@@ -141,8 +142,8 @@ func (w *Writer) decodeRow(t *ddl.Table, rec row.Record) ([]value.Value, error) 
 // A plan checks a user's membership in its snapshot. The command repeats the check as a condition,
 // so that no write to a group's rows is applied after the member's removal or the group's deletion.
 
-// checkMembership checks that the statement may write to each group whose rows it
-// changes, and passes add the conditions that the group and the membership are unchanged.
+// checkMembership checks that the statement may write to each group whose rows it changes. It calls
+// add with the conditions that the group and the user's membership are unchanged.
 func (w *Writer) checkMembership(st *Statement, add func(ident.ShardID, command.Write)) error {
 	var seen []ident.GroupID
 	for one := range st.Planned.Writes.All() {

@@ -129,7 +129,8 @@ func (w *Writer) refusalError(out apply.Outcome) error {
 	if index == nil {
 		return out.Err
 	}
-	for _, g := range ddl.Grantees() { // the caller is not known here
+	// The caller's role is unknown here, so quote the values only if every role may read the table.
+	for _, g := range ddl.Grantees() {
 		if !t.Grant(g, ddl.SelectPrivilege).Allowed {
 			return fault.New(fault.DuplicateKey, "table %s already has a row with the same values in "+
 				"unique index %s", t.FullName(), index.Name).

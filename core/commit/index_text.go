@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// indexWithText sets a write's index entries, like indexWrite, for a table with a full-text index.
+// indexWithText sets the index entries that c adds and removes, in a table with a full-text index.
 func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Write) (err error) {
 	t := one.Table
 	if one.Op == row.Append {
@@ -73,8 +73,8 @@ func (w *Writer) textChange(x *ddl.Index, stored *fulltext.Row, one *writeset.Wr
 ) {
 	t, entries := one.Table, entriesIn(x, one.Entries)
 	if len(entries) == 1 && fulltext.IsPending(entries[0]) {
-		// The planner deferred indexing because the last statement kept the text or appended to it. But
-		// an earlier statement of the transaction may have replaced it, so compare with the stored row.
+		// The planner deferred indexing, as the last statement kept or extended the text. But an
+		// earlier one in the transaction may have replaced it, so compare with the stored row.
 		vals, err := w.newRow(one)
 		if err != nil {
 			return nil, nil, ignoreDropped(err)

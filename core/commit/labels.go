@@ -31,7 +31,7 @@ func notesFor(one *writeset.Write) []labelNote {
 	switch {
 	case o.Kind == row.ByDefiner:
 		n.Note, n.storedWith = labels.Note{Use: labels.ByDefiner}, o.Author
-	case t.Kind == ddl.StreamTable && !t.PerUser(): // a shared stream has no owner to store it with
+	case t.Kind == ddl.StreamTable && !t.PerUser(): // no owner, so store the note with its author
 		n.Use, n.storedWith = labels.WithoutHistory, o.Author
 	case t.History == 0:
 		n.Use = labels.WithoutHistory
@@ -90,14 +90,14 @@ func (w *Writer) ensureNote(
 	return w.storeNote(ctx, v, cs, &n)
 }
 
-// NoteIrreversible records that a change under o's label is in no history, so UNDO can't revert it.
+// NoteIrreversible records that UNDO can't revert a change under o's label, as no history has it.
 func (w *Writer) NoteIrreversible(ctx context.Context, o *row.Origin, n labels.Note) error {
 	_, err := w.MarkLabel(ctx, o, n)
 	return err
 }
 
-// MarkLabel commits the note n for o's label, if it has one, before a statement runs. The
-// caller calls withdraw to delete the note if the statement has certainly changed nothing.
+// MarkLabel commits n, a note for UNDO about o's label, before a statement runs. It does nothing
+// without a label. Call withdraw to delete the note if the statement certainly changed nothing.
 func (w *Writer) MarkLabel(ctx context.Context, o *row.Origin, n labels.Note) (
 	withdraw func() error, err error,
 ) {
@@ -172,7 +172,7 @@ func (st *Statement) setOrigins() {
 	}
 	for one := range st.Planned.Writes.All() {
 		one.Origin = st.Origin
-		// A procedure that writes to the rows of others must not reveal its caller.
+		// Hide the caller of a SECURITY DEFINER procedure in the history of other owners' rows.
 		one.Anonymous = st.Origin.Kind == row.ByDefiner && one.User != st.Owner &&
 			one.User != st.Origin.Author
 	}
@@ -180,8 +180,7 @@ func (st *Statement) setOrigins() {
 
 var anonymous = &row.Origin{Kind: row.ByDefiner}
 
-// storedOrigin returns the author and label to store with a write, or nil if
-// the table has no history.
+// storedOrigin returns the author and label to store with a write, or nil without a table history.
 func storedOrigin(one *writeset.Write) *row.Origin {
 	switch {
 	case one.Table.History == 0:

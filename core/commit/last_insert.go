@@ -18,7 +18,8 @@ func (l *LastInsert) Keep(planned *result.Result) {
 	writes := planned.Writes.Writes()
 	for i := range writes {
 		w := &writes[i]
-		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated) // the client gave the id
+		// An id that the client has chosen does not count for LAST_INSERT_ID().
+		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated)
 		if w.Op == row.Insert && w.Table.AutoIncrement() >= 0 && !chosen {
 			l.Write = writeset.Write{Table: w.Table, Payload: w.Payload}
 			return
@@ -51,12 +52,11 @@ func (a *Answer) RepeatedInsertID() int64 {
 	return *a.repeats.InsertID
 }
 
-// saveInsertID saves the id that the transaction's latest statement generated,
-// unless the saved results would exceed maxReturned.
+// saveInsertID saves the id that tx's latest statement generated, if it fits in maxReturned bytes.
 func (tx *Transaction) saveInsertID(st *Statement) error {
 	const entryBytes = len(`"1000":9223372036854775807,`)
 	o := &tx.results
-	delete(o.InsertIDs, len(o.Affected)-1) // left by a statement that was rolled back
+	delete(o.InsertIDs, len(o.Affected)-1) // a rolled-back statement may have left an id here
 	id, err := insertIDOf(st)
 	if id == nil || err != nil || tx.savedBytes+entryBytes > maxReturned {
 		return err

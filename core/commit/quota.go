@@ -20,7 +20,7 @@ import (
 // charges are the quota reservations of one proposal. A nil *charges has none.
 type charges struct {
 	rows []quota.Reservation
-	// freed lists the users who gain or lose a file. Their usage in files must be
+	// freed lists the users who gain or lose a file. Their usage in the ledger files must be
 	// counted again, because files with the same content are charged once.
 	files *quota.Ledger
 	freed []ident.UserID
@@ -31,14 +31,14 @@ type ownerChange struct {
 	owner      ident.UserID
 	amount     quota.Amount
 	freesFiles bool
-	// refusable is false if all writes are deletes or their cascades, which may exceed the quota.
-	// ON DELETE SET NULL makes a table with HISTORY grow, but a full owner must be able to delete.
+	// refusable is false if all writes are deletes or their cascades, which may exceed the quota:
+	// ON DELETE SET NULL grows a table with HISTORY, but deleting must always be possible.
 	refusable bool
 	// restoredBytes is the part of amount that an undo writes.
 	restoredBytes int64
-	// reindexedBytes is the part of amount that updates add to packed full-text
-	// indexes without enlarging their rows. It may exceed the quota: the old words
-	// are freed only later, but a full owner must be able to shorten a text.
+	// reindexedBytes is the part of amount that updates add to packed full-text indexes without
+	// enlarging their rows. It may exceed the quota: the old words are freed only later, but an
+	// owner at the quota must be able to shorten a text.
 	reindexedBytes int64
 }
 
@@ -57,7 +57,7 @@ func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.
 ) {
 	rows, files := w.Quotas.Rows, w.Quotas.Files
 	if rows == nil && files == nil {
-		return nil, nil //nolint:nilnil // nothing to settle
+		return nil, nil //nolint:nilnil // a nil *charges means no reservations
 	}
 	changes, err := w.measure(v, lists)
 	if err != nil {
@@ -230,7 +230,7 @@ func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, e
 		c.Bytes -= old
 		return c, err
 	}
-	// The old version stays in the history, so it is still charged.
+	// In a table with HISTORY the replaced version stays stored, so its bytes are not refunded.
 	if g, ok := one.User.Group(); ok && w.Quotas.GroupHistory {
 		if c.OldBytes, err = w.currentSize(v, one); err == nil {
 			c.Moderates, err = w.moderates(v, g, one.Origin)
@@ -239,14 +239,13 @@ func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, e
 	return c, err
 }
 
-// moderates reports whether a change was made by an admin of the group, or by a
-// non-member, which can only be a back end.
+// moderates reports whether a group's row was changed by its admin or by a back end (a non-member).
 func (w *Writer) moderates(v *store.View, g ident.GroupID, o *row.Origin) (bool, error) {
 	if o == nil || o.Author == "" {
 		return false, nil
 	}
 	role, err := group.Reader{DB: w.DB}.Role(v, g, o.Author)
-	// A flow or a SECURITY DEFINER procedure may write on behalf of any user, member or not.
+	// A non-member counts as a back end, unless a flow or SECURITY DEFINER procedure did the write.
 	return role == ident.Admin || role == "" && o.Kind != row.ByDefiner, err
 }
 

@@ -54,7 +54,8 @@ func (w *Writer) dateReads(
 		if len(keys) == 0 {
 			dst.Add(target)
 		}
-		for _, s := range keys { // skip large ranges that dst has, to validate them only once
+		// Add the key ranges, but skip large ones that dst covers, to validate them only once.
+		for _, s := range keys {
 			if s.Entries <= readset.FewEntries || !dst.Implies(target, s) {
 				dst.Add(target, s)
 			}
@@ -85,7 +86,7 @@ func (w *Writer) addOwnReads(
 	}
 	w.markReads(cs, own)
 	if skipsValidation && !slices.ContainsFunc(own, func(r *readset.Read) bool {
-		return commandFor(cs, r.Shard) == nil // for example, the shard was split meanwhile
+		return commandFor(cs, r.Shard) == nil // a read shard gets no write, as after a split
 	}) {
 		return w.requireUnread(cs, st.View, own, writes)
 	}
@@ -101,8 +102,7 @@ func commandFor(cs []*command.Command, shard ident.ShardID) *command.Command {
 	return nil
 }
 
-// prepareShard creates the journal or the system table that a shard needs to
-// validate r, if missing.
+// prepareShard creates the journal or system table that a shard needs to validate r, if missing.
 func (w *Writer) prepareShard(ctx context.Context, v *store.View, r *readset.Read) error {
 	if r.AnyOwner {
 		return w.beginJournal(ctx, v, r.Shard)
@@ -121,7 +121,8 @@ func (w *Writer) prepareShard(ctx context.Context, v *store.View, r *readset.Rea
 func (w *Writer) ensureSystemTable(
 	ctx context.Context, v *store.View, shard ident.ShardID, k *catalog.Kept,
 ) error {
-	if remoteshard.InView(v, shard) { // Tell can't see that a remote shard has the table
+	// Check a remote shard through the view, since Tell below can't see that it has the table.
+	if remoteshard.InView(v, shard) {
 		part, err := w.Machine.Partition(shard)
 		if err != nil {
 			return err

@@ -15,7 +15,8 @@ import (
 // for a commit on v, which must be at least as new as all of them.
 func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) error {
 	for one := range tx.set.All() {
-		// Commit drops the lock of a written row, so check here that both saw the same version.
+		// The commit checks only the write of a row that is both locked and written, so check here
+		// that the lock and the write saw the same version.
 		if l, ok := tx.locks[lockKey{one.Table.ID, one.User, string(one.PK)}]; ok &&
 			l.Expect != one.Expect {
 			w.conflicts.Add(1)
@@ -29,7 +30,7 @@ func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) err
 		if !ok {
 			continue // the table was dropped, so the shard will refuse the write
 		}
-		// If the row was flushed since it was read, the command must carry its old values.
+		// If the row has moved to the cold tier since its read, the command needs its old values.
 		rows := table.Table{Part: part, Cold: w.cold(v)}
 		rec, found, err := rows.Peek(v, one.User, one.PK)
 		if err == nil && found && rec.Cold {

@@ -29,8 +29,7 @@ func (w *Writer) noteOwner(seqs ownerSeqs, v *store.View, one *writeset.Write) e
 	return err
 }
 
-// requireOwners adds to cs, for each owner, the condition that they were not
-// removed after their seq.
+// requireOwners adds to cs the condition that no owner in seqs was removed after their seq.
 func requireOwners(seqs ownerSeqs, layout keyspace.Layout, cs ...*command.Command) {
 	for owner, seq := range seqs {
 		if c := commandFor(cs, layout.Of(owner)); c != nil {

@@ -23,7 +23,7 @@ type Request struct {
 	id    string
 	hash  uint64
 	cause cause
-	// Depth is the length of the chain of flows that led to the request, or 0 for a client's request.
+	// Depth is the length of the chain of flows that led to the request; 0 if a client sent it.
 	Depth int
 	// Numbered is set if the id ends in a number that increases with each request
 	// of its client; see [command.Request].
@@ -33,7 +33,7 @@ type Request struct {
 // NewRequest returns a Request. A retry must have the same id and text, or it is refused.
 func NewRequest(id string, text []byte) *Request {
 	h := fnv.New64a()
-	h.Write(text) // a hash never returns an error
+	h.Write(text)
 	return &Request{id: id, hash: h.Sum64()}
 }
 
@@ -69,11 +69,10 @@ type savedError struct {
 	Code     fault.Code   `json:"code"`
 	Message  string       `json:"message"`
 	Position int          `json:"position,omitempty"`
-	Marks    detail.Marks `json:"marks,omitempty"` // locate user ids in Message, for erasure
+	Marks    detail.Marks `json:"marks,omitempty"` // where user ids are in Message, for erasure
 }
 
-// savedFailure is the stored result of a failed request. Decoding any other
-// result leaves Error nil.
+// savedFailure is the stored result of a failed request. Any other result decodes to a nil Error.
 type savedFailure struct {
 	Error *savedError `json:"error,omitempty"`
 }
@@ -120,7 +119,7 @@ func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 		if failed = errorOf(out.Result); failed == nil {
 			return earlier(s, out), nil
 		}
-		// Keep searching: another attempt may have committed on another shard.
+		// This shard recorded a failure, but another attempt may have committed on another shard.
 	}
 	return nil, failed
 }

@@ -37,8 +37,8 @@ func (tx *Transaction) SavedSize() Size {
 	return Size{rows + len(tx.undo), bytes}
 }
 
-// RollbackTo discards the writes and results of the statements since sp, which must not
-// have been added as repeatable. sp stays valid, and later savepoints become invalid.
+// RollbackTo discards the writes and results of the statements since sp. They must have been added
+// without saving their rows for a retry. sp stays valid, and later savepoints become invalid.
 func (tx *Transaction) RollbackTo(sp *Savepoint) {
 	tx.Undo(sp)
 	tx.results.Affected = tx.results.Affected[:sp.answers]
