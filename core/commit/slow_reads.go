@@ -46,8 +46,8 @@ const (
 	maxReadLockWait = 24 * time.Hour
 )
 
-// readLocks is the lock table that detects the rivals of slow statements. Each
-// lock covers one owner's rows of a table. The zero value is ready to use.
+// readLocks tracks which tables are being read by commits, so that a slow statement can detect
+// readers of the tables it writes. A lock covers one owner's rows. The zero value is ready to use.
 type readLocks struct {
 	table locktable.Table
 	clock atomic.Uint64
@@ -70,7 +70,7 @@ type heldReads struct {
 	locks  *readLocks
 	holder *locktable.Holder
 	read   []locktable.Key
-	slow   bool // it holds exclusive locks, as only slow statements do
+	slow   bool // h has exclusive locks, which only slow statements take
 }
 
 // acquire takes shared locks on the tables of reads, and exclusive locks on
@@ -101,7 +101,8 @@ func (h *heldReads) acquire(ctx context.Context, reads []*readset.Read, targets 
 			err = h.holder.Wait(ctx, req, maxReadLockWait)
 		}
 		switch {
-		case errors.Is(err, locktable.ErrDeadlock): // caused by locks from an earlier attempt
+		// Locks kept from an earlier attempt broke the key order: release them and start over.
+		case errors.Is(err, locktable.ErrDeadlock):
 			h.release()
 			i, fresh, err = -1, nil, nil
 		case err != nil:
@@ -144,7 +145,7 @@ type attempts struct {
 	hasRival bool
 }
 
-// BeginAttempt starts timing an attempt. Call it before each plan of a statement with OwnReads.
+// BeginAttempt starts timing an attempt. Call it before each plan that records reads to validate.
 func (t *Turn) BeginAttempt() {
 	t.attempts.began, t.attempts.clock = time.Since(processStart), t.turns.readLocks.clock.Load()
 }
@@ -167,8 +168,8 @@ func (t *Turn) endProposal(took time.Duration) {
 	}
 }
 
-// lockReads locks the tables that a statement has read. The reads in own may skip validation if
-// it is slow and no commit has read its target tables meanwhile. Those in others never skip it.
+// lockReads locks the tables that a statement has read. The reads in own (never those in others)
+// skip validation if the statement is slow and no commit has read the tables that it writes.
 func (t *Turn) lockReads(
 	ctx context.Context, own []*readset.Read, others *readset.Set, writes []writeset.Write,
 ) (skipsValidation bool, err error) {

@@ -38,21 +38,21 @@ type Transaction struct {
 	lockBytes int // total size of the keys in locks that exceed keysize.Short
 	// extraWrites are the conditions and system table writes to commit with the rows, by shard.
 	extraWrites map[ident.ShardID]map[lockKey]command.Write
-	// reads and owners become conditions of the commit. A rollback to a savepoint keeps them.
+	// The commit fails if reads have changed or owners were removed. Savepoint rollbacks keep both.
 	reads  readset.Set
 	owners ownerSeqs
 
 	savepoints int          // number of savepoints that are not released yet
-	undo       []func()     // restores locks and extraWrites; empty without savepoints
+	undo       []func()     // reverts locks and extraWrites on a rollback to a savepoint
 	rows       atomic.Int64 // number of entries in set and locks
 	bytes      atomic.Int64
 
-	cause        cause // the writer and payer to record; see noteCause
+	cause        cause // the users recorded as having made, and paying for, the writes
 	payersDiffer bool
 	writerNoted  bool
-	labelled     bool // some of the writes may have a label
+	labelled     bool // a write may carry a label, the name that UNDO CHANGES takes
 
-	results    savedTxResult  // of the statements so far, for retries
+	results    savedTxResult  // the statements' results so far, saved to answer a retry
 	savedBytes int            // size of the RETURNING rows and insert ids in results
 	replay     *savedTxResult // the earlier attempt's results if this is a retry, or else nil
 }
@@ -187,7 +187,7 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 			}
 		}
 	}
-	// The transaction may outlive a refused statement, so its writes are added after all checks.
+	// The transaction may continue after a refused statement, so add nothing until all checks pass.
 	if err := w.addFiles(ctx, tx, st); err != nil {
 		return Answer{}, err
 	}
@@ -290,7 +290,7 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 		return "", err
 	}
 	var charged *charges
-	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // without quotas, avoid the copy in Writes
+	if w.Quotas.Rows != nil || w.Quotas.Files != nil {
 		if charged, err = w.charge(ctx, v, tx.set.Writes()); err != nil {
 			return "", err
 		}
@@ -335,8 +335,8 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	return strings.Join(list[:written], ","), nil
 }
 
-// attachRequest adds the request, which may be nil, to the first command. If the transaction has a
-// cause or a flow depth, every command gets a record, since flows look in the shard of the change.
+// attachRequest stores the request (may be nil) and its results in the first command. If flows need
+// the writes' user or flow depth, every command gets a record, as flows read only one shard.
 func (tx *Transaction) attachRequest(cs []*command.Command, request *Request) error {
 	for _, c := range cs {
 		if request = request.withCause(tx.cause); request == nil {
@@ -409,7 +409,8 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 	writes := tx.set.Writes()
 	for i := range writes {
 		one := &writes[i]
-		delete(tx.locks, lockKey{one.Table.ID, one.User, string(one.PK)}) // checked by the write
+		// The write checks the row's seq itself, so a FOR UPDATE lock on the row is redundant.
+		delete(tx.locks, lockKey{one.Table.ID, one.User, string(one.PK)})
 		c := at(one.Table.ShardIn(layout, one.User))
 		c.Writes = append(c.Writes, command.Write{
 			Table: one.Table.ID, Schema: one.Table.Version, Codec: one.Table.Codec, Op: one.Op,

@@ -115,9 +115,9 @@ type Turn struct {
 	turns  *rowQueues
 	held   []heldRow // the rows whose queues it heads, sorted
 	wanted []rowID
-	read   *readTurn // nil until it yields to a reader or fails a read validation
+	read   *readTurn // its place in a table's queue; nil until a read conflict or a wait for one
 
-	reads    *heldReads // nil until it has reads to lock
+	reads    *heldReads // the locks on the tables it has read; nil until it needs any
 	attempts attempts
 }
 
@@ -136,8 +136,8 @@ func (t *Turn) End() {
 	t.releaseFrom(0)
 }
 
-// Wait queues for the rows or the table on which the last Write was Contested, and returns
-// when it is the statement's turn. waited is false if there was nothing to queue for.
+// Wait joins the queues of the rows or table on which the last Write had a conflict, and returns
+// once the statement heads them. waited is false if there was nothing to queue for.
 func (t *Turn) Wait(ctx context.Context) (waited bool, err error) {
 	rows := t.wanted
 	if t.wanted = nil; len(rows) == 0 {
@@ -150,8 +150,8 @@ func (t *Turn) Wait(ctx context.Context) (waited bool, err error) {
 
 func (t *Turn) setWanted(rows ...rowID) { t.wanted = rows }
 
-// acquire waits for the turn on further rows. To keep the lock order, it first
-// releases the held rows that sort after a new one, and then queues for them again.
+// acquire waits until the statement also heads the queues of rows. To keep the lock order, it first
+// leaves the queues that sort after a new one, and then joins them again.
 func (t *Turn) acquire(ctx context.Context, rows ...rowID) error {
 	all := slices.Clone(rows)
 	for _, h := range t.held {
@@ -174,8 +174,8 @@ func (t *Turn) acquire(ctx context.Context, rows ...rowID) error {
 	return nil
 }
 
-// wantMissing reports whether the statement lacks the turn on any of rows. If
-// so, the next Wait queues for those.
+// wantMissing reports whether any of rows has a queue that the statement does not head. If so, the
+// next Wait joins those queues.
 func (t *Turn) wantMissing(rows []rowID) bool {
 	rows = slices.DeleteFunc(rows, func(r rowID) bool {
 		_, ok := slices.BinarySearchFunc(t.held, r, heldRow.compare)

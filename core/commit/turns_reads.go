@@ -22,11 +22,11 @@ const (
 	maxReaderWait  = 2 * time.Second
 )
 
-// readTurn is a statement's position in the queue for a table that it reads,
-// which writers yield to.
+// readTurn is a statement's position in the queue of a table that it reads. While it heads the
+// queue, writers of the table wait briefly, so that its reads can pass validation.
 type readTurn struct {
 	setbacks     int   // number of failed validations and of waits for other readers
-	wanted, held rowID // a table and owner, with an empty pk; zero for none
+	wanted, held rowID // the table queue to join next, and the one it heads; zero for none
 	end          func()
 }
 
@@ -52,8 +52,8 @@ func (t *Turn) lostRead(table ident.TableID, owner ident.UserID) {
 	}
 }
 
-// waitToRead waits up to maxReaderWait for the read turn that lostRead has
-// requested, and reports whether one was requested.
+// waitToRead joins the table queue that lostRead has chosen, so that the table's writers pause. It
+// waits at most maxReaderWait, and reports whether a queue had been chosen.
 func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 	if t.read == nil {
 		return false, nil
@@ -65,14 +65,15 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 	t.read.release()
 	bounded, cancel := context.WithTimeout(ctx, maxReaderWait)
 	defer cancel()
-	if end, err := t.turns.acquire(bounded, wanted); err == nil { // after a timeout, go on without it
+	// The queue only makes conflicts less likely, so after a timeout the statement runs anyway.
+	if end, err := t.turns.acquire(bounded, wanted); err == nil {
 		t.read.held, t.read.end = wanted, end
 	}
 	return true, ctx.Err()
 }
 
-// yieldToReaders waits up to maxWriterYield for the statements that hold a read
-// turn on the written tables.
+// yieldToReaders delays a write by up to maxWriterYield while statements whose reads keep failing
+// validation are queued for the written tables, so that they can commit.
 func (t *Turn) yieldToReaders(ctx context.Context, writes []writeset.Write) {
 	if t == nil || t.reads.isSlow() || t.read != nil && t.read.end != nil {
 		return

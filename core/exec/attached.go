@@ -33,8 +33,8 @@ type NewFile struct {
 	Committed func(context.Context) error
 }
 
-// Attached prepares an upload to be stored with rows of t. id has sent the request, attached is the
-// server's id of the upload, and who.Owner() gets the file.
+// Attached prepares an uploaded file to be committed with rows of t. id is the request's sender,
+// attached is the server's id of the upload, and who.Owner() will own the file.
 type Attached func(ctx context.Context, id session.Identity, attached string,
 	who session.Identity, t *ddl.Table) (*NewFile, error)
 
@@ -163,7 +163,8 @@ func (r *run) storeAttached(
 	if first == nil {
 		return nil
 	}
-	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have received the uploads
+	// Catch up with the log, because another node may have received and recorded the uploads.
+	if err := r.x.Reader.CatchUp(ctx); err != nil {
 		return err
 	}
 	sender, who := r.sender(), r.id
@@ -174,7 +175,7 @@ func (r *run) storeAttached(
 			return err
 		}
 	}
-	if err := r.x.Reader.Has(who.Owner()); err != nil { // contents are stored on the shard's nodes
+	if err := r.x.Reader.Has(who.Owner()); err != nil { // files are stored on their owner's shard
 		return err
 	}
 	stored := make(map[string]*NewFile)

@@ -25,7 +25,7 @@ type tableUse struct {
 func (r *run) noteTableUse(t *ddl.Table, owner ident.UserID) {
 	r.noteOwnTable(t, owner)
 	_, ofGroup := owner.Group()
-	user := owner // a group's id keeps its prefix, so that an erasure can't mistake it for a user
+	user := owner // a group keeps its id prefix, so erasing a user of that name won't match it
 	if user == "" || user == r.id.Caller || ofGroup && r.id.As != "" {
 		user = r.id.As
 	}
@@ -49,7 +49,7 @@ func (r *run) audit(ctx context.Context, class dialect.Class, err error) error {
 		e := r.auditEntry(err)
 		e.ActingFor, e.Object = r.actingFor(), statement.Object(r.st.Node, r.req.Namespace)
 		return r.x.Audit.Record(ctx, e)
-	case changes: // refusals are only counted, so that nobody can fill the disk with them
+	case changes: // a denied change is only counted, so that denials can't fill the disk
 		e := r.auditEntry(err)
 		e.ActingFor = r.actingFor()
 		r.x.Audit.Act(ctx, e)

@@ -9,8 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// statementCounters implements result.Counters for a run. The steps of a CALL use those of the
-// CALL. Other nested runs write only tables without a counter.
+// statementCounters implements result.Counters: it allocates a statement's AUTO_INCREMENT values. A
+// procedure's statements use the CALL's. Other nested statements never write such a column.
 type statementCounters run
 
 func (r *statementCounters) Reserve(ctx context.Context, t *ddl.Table, owner ident.UserID, n uint64,

@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// dispatchLabelled runs a statement that has a label and is not a write. It first stores a note
-// under the label, so that UNDO CHANGES sees the statement even after a crash or while it runs.
+// dispatchLabelled runs a statement that writes no rows, in a request with a Request.Label. It
+// first records the statement under the label, so that UNDO CHANGES sees it even after a crash.
 func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
 	effect := r.effect()
 	if effect == noEffect {
@@ -43,7 +43,7 @@ func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
 		return emit(res)
 	})
 	if err != nil && !ran && ctx.Err() == nil && changedNothing(err) {
-		_ = withdraw() // a note that stays only makes the undo too cautious
+		_ = withdraw() // if this fails, UNDO CHANGES merely warns or refuses needlessly
 	}
 	return err
 }
@@ -69,7 +69,7 @@ func (r *run) effect() effect {
 			return effect
 		}
 	}
-	return noEffect // a statement about a MySQL session
+	return noEffect // only statements about a MySQL session are missing from kindsByEffect
 }
 
 // discardsValues reports whether an ALTER TABLE drops a column, converts or recomputes its values,
@@ -77,7 +77,7 @@ func (r *run) effect() effect {
 func (r *run) discardsValues(n *ast.AlterTable) bool {
 	t, err := r.call().Table(&n.TableRef)
 	if err != nil {
-		return false // running the statement reports the error
+		return false
 	}
 	var redefinitions []ddl.Action
 	for _, action := range n.Actions {
@@ -100,6 +100,6 @@ func (r *run) discardsValues(n *ast.AlterTable) bool {
 	}
 	origin := ddl.Origin{Now: r.x.Now(), MySQL: r.req.MySQL != nil}
 	next, work, err := ddl.Plan(t, redefinitions, origin)
-	sameID := func(a, b ddl.Column) bool { return a.ID == b.ID } // a new id loses the values
+	sameID := func(a, b ddl.Column) bool { return a.ID == b.ID } // a new id drops a column's data
 	return err != nil || work == ddl.CopyRows || !slices.EqualFunc(t.Columns, next.Columns, sameID)
 }

@@ -66,7 +66,7 @@ var kindsByEffect = map[effect][]dialect.Kind{
 		dialect.ShowCollation, dialect.ShowCharacterSet, dialect.ShowEngines,
 		dialect.ShowWebhooks, dialect.ShowModels, dialect.ShowChanges,
 
-		// Upkeep, copies and leases. Repairs must also work while the shard of the notes is down.
+		// Maintenance, backups, leases. Repairs must work even if a label can't be recorded.
 		dialect.ClearCache, dialect.KillLiveQuery, dialect.KillQuery, dialect.KillJob,
 		dialect.FlushTable, dialect.FlushAll, dialect.CompactTable, dialect.ExportUserData,
 		dialect.BackupDatabase, dialect.BackupNamespace, dialect.BackupUser, dialect.Consume,

@@ -38,12 +38,12 @@ type embeddings struct {
 	values [2]map[result.EmbeddingKey]value.Value
 	// missing lists the values that the last execution lacked, or is nil.
 	missing *missingEmbeddings
-	// users has the accounts as they were before the first model call, to detect a drop during it.
+	// users snapshots the accounts before the first model call, to detect a DROP USER during it.
 	users dispatch.Users
 }
 
 type missingEmbeddings struct {
-	caller model.Caller // Payer is set just before the model is called
+	caller model.Caller // on whose behalf the model is called; Payer is set just before the call
 	keys   []result.EmbeddingKey
 	into   map[result.EmbeddingKey]value.Value
 }
@@ -59,10 +59,9 @@ func mayEmbed(k dialect.Kind) bool {
 	return false
 }
 
-// dispatchWithEmbeddings runs the statement. If that fails with errLacksEmbedding,
-// it calls the models and runs the statement again, at most maxEmbedRounds times
-// and within the statement's timeout. That is safe because the error arises during
-// planning, before anything is proposed.
+// dispatchWithEmbeddings runs the statement. If that fails with errLacksEmbedding, it calls the
+// models and runs the statement again, at most maxEmbedRounds times and within the statement's
+// timeout. That is safe because the error arises during planning, before anything is proposed.
 func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error) {
 	for round := 0; ; round++ {
 		if r.embeddings != nil {

@@ -1,9 +1,8 @@
-// Package exec runs one statement: it checks the caller's rights, and records the
-// result of a request that may be repeated. It runs queries, writes and calls
-// itself: package sql plans them, and their changes go through the log. The
-// handlers of other statements are in core/statement. Requests and sessions are
-// implemented in core/internal/request/dispatch, which the types here wrap.
-// core/route/write.go explains the whole path of a write.
+// Package exec runs one statement: it checks the caller's rights, and records the result of a
+// request that may be repeated. It runs queries, writes and calls itself: package sql plans them,
+// and their changes go through the log. The handlers of other statements are in core/statement.
+// Requests and sessions are implemented in core/internal/request/dispatch, which the types here
+// wrap. core/route/write.go explains the whole path of a write.
 //
 // It owns no goroutine. An Executor is safe for concurrent use.
 package exec
@@ -80,7 +79,7 @@ type Parts struct {
 	SQL        plan.Engine
 	// Env has the fields that all statements share: the store, the cold tier and the id generator.
 	Env result.Env
-	// System returns the system table rows that a caller with these rights may read in a state.
+	// System returns the system table rows that a caller with these rights may read in snapshot s.
 	System func(rights *access.Rights, s *reading.State) result.SystemRows
 	Hub    *live.Hub
 	Audit  *audit.Log
@@ -88,16 +87,16 @@ type Parts struct {
 	Board  *activity.Board // lists and counts the statements that run on this node
 	// MakeFiles creates a namespace's table of files on first use. If it is nil, none is created.
 	MakeFiles func(context.Context, ident.NamespaceID) error
-	Attached  Attached // nil refuses FILE('name')
-	// ResendFiles sends contents of an owner, by checksum, to the current replicas. It may be nil.
+	Attached  Attached // prepares the uploads named by FILE('name'); nil refuses that function
+	// ResendFiles copies an owner's files, given by checksum, to the shard's replicas. May be nil.
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
-	// Wiring has the services of newer features. Only package engine can set it.
+	// Wiring holds internal services, such as sign-up. Only package engine can set it.
 	Wiring wiring.Services
-	// MySQLExact is the setting mysql.exact.
+	// MySQLExact (setting mysql.exact) follows MySQL where release 0.3 behaved differently.
 	MySQLExact bool
-	// PlanAll makes every write look up its keys, and not assume that they are new. For comparisons.
+	// PlanAll turns off the optimization that assumes inserted keys are new, to compare results.
 	PlanAll bool
 	Memory  *memory.Budget // shared by statements and transactions; nil for no limit
 	// Links signs the links of FILE_URL; nil refuses that function.
@@ -117,7 +116,7 @@ type Executor struct {
 	groups group.Reader
 	kinds  map[dialect.Kind]*kindInfo
 	bound  *bound.Rows
-	owners OwnerServices  // see ServeOwners
+	owners OwnerServices  // services for reading and writing other users' and groups' rows
 	gather *gather.Reader // reads the rows of several owners; nil before ServeOwners
 
 	// lookupTarget is Accounts.Target, stored because each method value would allocate.
@@ -127,12 +126,12 @@ type Executor struct {
 	counters   *constraints.Counters
 	labelSizes *labelSizes
 
-	lockWaiters *fair.Slots // see maxLockWaiters
+	lockWaiters *fair.Slots // limits the statements that wait for a migration's lock
 
 	sessions     dispatch.Manager
 	transactions transaction.Manager
 
-	numbers atomic.Int64 // the last activity.Process.Number that was assigned
+	numbers atomic.Int64 // the last id given to a running statement (activity.Process.Number)
 }
 
 func (l Limits) withDefaults() Limits {
@@ -145,8 +144,7 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// LongestRead returns how long a statement or a transaction may read one state of the
-// store.
+// LongestRead returns how long a statement or a transaction may read one state of the store.
 func (l Limits) LongestRead() time.Duration {
 	l = l.withDefaults()
 	return max(l.StatementTimeout, l.TransactionTimeout)
@@ -228,7 +226,7 @@ func (x *Executor) runForOwner(
 	}
 	err := run(ctx, id, dispatch.Request{SQL: sql, Params: params}, sink)
 	if ofGroup && fault.Is(err, fault.GroupNotFound) {
-		return nil // the rows are deleted with the group
+		return nil // the group was dropped, and its rows with it, so nothing is left to do
 	}
 	return err
 }
@@ -244,7 +242,7 @@ func (x *Executor) RemoveAbandoned(ctx context.Context, isDead func(ident.NodeID
 	return x.bound.RemoveAbandoned(ctx, isDead)
 }
 
-// Unbind is RecoverBound for a node of a cluster. It retries until it succeeds or ctx ends.
+// Unbind deletes the rows of this cluster node's sessions from before a restart, with retries.
 func (x *Executor) Unbind(ctx context.Context, logger *slog.Logger) { x.bound.Unbind(ctx, logger) }
 
 // Counts returns how many statements were run, how many of them failed, and how
@@ -271,7 +269,6 @@ func (x *Executor) Plans() (f plan.Figures) {
 	return f
 }
 
-// planCache is implemented by a query engine that caches plans.
 type planCache interface {
 	PlanStats() (hits, misses, entries int64)
 	ClearPlans() int

@@ -23,17 +23,21 @@ func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error
 	}
 	if c := s.stepOf; c != nil && !c.procedure.Invoker {
 		link.Definer = c.procedure.By
-		if s.id.Caller == principal.Visitor { // a visitor can't run a download's query
+		// A download runs a query as the link's creator, which an anonymous visitor may not do.
+		if s.id.Caller == principal.Visitor {
 			link.Creator.Caller = c.procedure.By
 		}
-		if g := c.caller.id.Group; string(l.Owner) == string(g) { // _owner of ns.*.t has the bare id
+		// The _owner column of ns.*.t gives a group's id without the group prefix, so add it.
+		if g := c.caller.id.Group; string(l.Owner) == string(g) {
 			link.Owner = g.Owner()
 		}
 		own, err := s.belongsToCaller(env, link.Owner)
 		if err != nil {
 			return "", err
 		}
-		if own { // with the definer's role, the link would still work after leaving the group
+		// Sign the caller's own files as the caller. With the role of the procedure's definer, a
+		// link to a group's file would still work after the caller has left the group.
+		if own {
 			link.Creator = c.caller.id
 			link.Creator.ExemptFromRules = true
 		}
@@ -52,7 +56,7 @@ func (s *linkSigner) checkGrant(env *result.Env, l *result.FileLink) error {
 		return err
 	}
 	if slices.Contains((*run)(s).owners.remoteGroups, l.Owner) {
-		// The caller's role in the group is on another node, so the download checks it.
+		// This node lacks the caller's role in the group, so the grant is checked at download time.
 		return nil
 	}
 	rights := access.Rights{ID: s.id, Groups: groupsInView{s.x.groups, env.View}}

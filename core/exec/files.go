@@ -25,7 +25,7 @@ func (x *Executor) StoreFile(
 	return x.StoreLabelledFile(ctx, id, "", statements, beside)
 }
 
-// StoreLabelledFile is StoreFile with a Request.Label.
+// StoreLabelledFile is StoreFile, but records the writes under a label, for UNDO CHANGES.
 func (x *Executor) StoreLabelledFile(ctx context.Context, id session.Identity, label string,
 	statements []Query, beside []command.Write,
 ) (done []Table, err error) {

@@ -21,7 +21,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// groupsInView reads groups and their members from one view of the store.
 type groupsInView struct {
 	group.Reader
 	view *store.View
@@ -68,7 +67,7 @@ type ownerResolver struct {
 	groupsInView
 	run   *run
 	state *reading.State
-	step  *run // the step of run's CALL whose rights apply to ns.*.t; nil elsewhere
+	step  *run // the running procedure statement, whose rights apply to ns.*.t; else nil
 }
 
 var _ result.Groups = ownerResolver{}
@@ -78,7 +77,7 @@ func (r *run) ownerResolver(s *reading.State) ownerResolver {
 }
 
 func (j ownerResolver) List() (ids []ident.GroupID, err error) {
-	if role := j.run.id.Role; role == ident.RoleMonitor { // even if it is a member
+	if role := j.run.id.Role; role == ident.RoleMonitor {
 		return nil, fault.New(fault.PermissionDenied, "role %s may not read the rows of groups", role)
 	}
 	switch of := j.run.inboxGroup; {
@@ -124,7 +123,7 @@ func (r *run) requireMembership(spec *live.Spec) {
 	if !ok {
 		return
 	}
-	// Members share results, so an evaluation has the rights and limits of the member who causes it.
+	// Members share one result; recompute it with the rights and limits of whoever triggers that.
 	spec.RunOwnQuery = spec.Query.Sharing.Private == ""
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
@@ -158,9 +157,8 @@ func checkInInbox(id session.Identity, groups groupsInView, g ident.GroupID, t *
 	return err
 }
 
-// recordMemberships makes the commit validate the memberships that decide which
-// owners ns.groups.t or ns.@members.t covers. A new member would bring rows that no
-// scan has recorded.
+// recordMemberships makes the commit validate the memberships that decide which owners ns.groups.t
+// or ns.@members.t covers. A new member would bring rows that no scan has recorded.
 func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) error {
 	switch {
 	case !env.ValidatesReads:
@@ -171,7 +169,7 @@ func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) e
 		j.recordDocuments(env, catalog.KeptJoined, user, "")
 		return j.Joined(j.view, user, func(g ident.GroupID, _ time.Time) error {
 			j.recordDocuments(env, catalog.KeptMembers, g.Owner(), string(user))
-			j.recordDocuments(env, catalog.KeptGroups, g.Owner(), "") // which a DROP GROUP changes
+			j.recordDocuments(env, catalog.KeptGroups, g.Owner(), "") // detects a DROP GROUP
 			return nil
 		})
 	}

@@ -17,9 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// origin returns the author and label that the history records for the statement's
-// writes. It is nil if there is no label and no written table has a history.
-// planned may be nil.
+// origin returns the author and label that the history records for the statement's writes. It is
+// nil if there is no label and no written table has a history. planned may be nil.
 //
 // A label is recorded even while no table has a history. Otherwise a later undo
 // would miss the label's first writes.
@@ -43,7 +42,7 @@ func (r *run) origin(planned *result.Result) (*row.Origin, error) {
 	return o, nil
 }
 
-// stepOrigin is origin for a step of a procedure.
+// stepOrigin returns the author and label that the history records for a procedure step's writes.
 func (c *invocation) stepOrigin(planned *result.Result) (*row.Origin, error) {
 	o, err := c.caller.origin(planned)
 	if o != nil && !c.procedure.Invoker {

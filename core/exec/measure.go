@@ -27,7 +27,7 @@ import (
 
 var errPanic = fault.New(fault.Internal, "the statement panicked")
 
-// enter adds a process to the Board, and returns the counters in which it must record its work.
+// enter lists p among the node's running work, and returns the counters for p's resource usage.
 func (x *Executor) enter(p *activity.Process, source meter.Source) *cost.Usage {
 	p.Number, p.Cost.Source, p.Cost.SQL = x.numbers.Add(1), source, p.Statement.Text
 	x.Board.Enter(p)
@@ -36,7 +36,8 @@ func (x *Executor) enter(p *activity.Process, source meter.Source) *cost.Usage {
 
 // chargedUser returns the user in whose totals the work of an identity counts.
 func chargedUser(id *session.Identity) ident.UserID {
-	if id.Role == ident.RoleSystem { // nobody pays: it also cleans up in the name of erased users
+	// The server's own work is charged to nobody, since it may run in the name of an erased user.
+	if id.Role == ident.RoleSystem {
 		return ""
 	}
 	user := id.PaidBy()
@@ -49,7 +50,7 @@ func chargedUser(id *session.Identity) ident.UserID {
 // idleProcesses pools zeroed processes. Allocating one would be 7 % of the memory of a read by key.
 var idleProcesses = sync.Pool{New: func() any { return new(activity.Process) }}
 
-// releaseProcess returns the run's process to the pool. It must have left the Board.
+// releaseProcess returns r.process to the pool. Call it only after Board.Leave or Board.End.
 func (r *run) releaseProcess() {
 	if p := r.process; p.Reusable() {
 		r.process, r.usage, *p = nil, nil, activity.Process{}
@@ -74,12 +75,12 @@ func (r *run) enter(began time.Time) {
 func (r *run) leave(err error) {
 	defer r.releaseProcess()
 	p := r.process
-	if err != nil && replica.IsElsewhere(err) { // another node runs and counts it
+	if err != nil && replica.IsElsewhere(err) { // the node it is forwarded to will count it
 		r.x.Board.Leave(p)
 		return
 	}
 	id := &r.id
-	if id.Caller == "" { // EXECUTE AS USER was refused
+	if id.Caller == "" { // a refused EXECUTE AS USER left r.id empty, so charge the sender
 		id = &p.ID
 	}
 	p.Cost.User = chargedUser(id)
@@ -93,8 +94,8 @@ func returnedRows(res *result.Result) int64 {
 	return int64(len(res.Returned.Rows))
 }
 
-// measureStep is runStep, listed on the Board as a process of its own. The user is charged only for
-// the CALL, so the step's row counts are added to the CALL's.
+// measureStep runs one statement of a procedure, and lists it as running work of its own. The user
+// is charged only for the CALL, so the statement's row counts are added to the CALL's.
 func (c *invocation) measureStep(
 	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool,
 ) (out *result.Result, err error) {
@@ -104,7 +105,7 @@ func (c *invocation) measureStep(
 		Remote: call.Remote, Trace: call.Trace, Began: time.Now(),
 	}
 	usage := x.enter(p, meter.Procedure)
-	err = errPanic // the deferred function sees this only after a panic
+	err = errPanic // overwritten on return, so only a panic is recorded as errPanic
 	defer func() {
 		usage.RowsReturned = returnedRows(out)
 		call.Cost.RowsRead += usage.RowsRead
@@ -115,7 +116,7 @@ func (c *invocation) measureStep(
 		code := fault.CodeOf(c.caller.explainKill(ctx, err))
 		if code == fault.TransactionConflict ||
 			err != nil && (replica.IsElsewhere(err) || store.IsMoved(err)) {
-			x.Board.Leave(p) // the call starts again
+			x.Board.Leave(p) // the CALL will be retried, so don't count this as a failure
 		} else {
 			x.Board.End(p, code)
 		}
@@ -132,7 +133,7 @@ type liveMeter struct {
 	namespace ident.NamespaceID
 	remote    string
 	name      *meter.Name
-	plan      fmt.Stringer // nil if the query engine runs the query
+	plan      fmt.Stringer // the query's plan for the metrics; nil if the query engine runs it
 }
 
 // usageKey is the context key of the *cost.Usage of a live query's evaluation. That can't be a
@@ -149,14 +150,14 @@ func (m *liveMeter) Measure(ctx context.Context, work cost.Work) (err error) {
 	ctx, p.Cancel = context.WithCancel(ctx)
 	defer p.Cancel()
 	usage := m.x.enter(p, meter.Live)
-	err = errPanic // the deferred function sees this only after a panic
+	err = errPanic // overwritten on return, so only a panic is recorded as errPanic
 	defer func() {
-		if replica.IsElsewhere(err) { // another node runs and counts it
+		if replica.IsElsewhere(err) { // the query is forwarded, and counted on the other node
 			m.x.Board.Leave(p)
 			return
 		}
 		var code fault.Code
-		// Errors without a code are the hub's signals to itself, such as for a new snapshot.
+		// An error without a code is no failure but a signal, e.g. to take a new snapshot.
 		if failure, ok := errors.AsType[*fault.Error](err); ok {
 			code = failure.Code
 		}

@@ -42,7 +42,6 @@ import (
 // share, and further ones fail at once. The memory budget already counts their large requests.
 const maxLockWaiters = 2048
 
-// isExemptFromLocks reports whether a statement of a request is exempt from migrations' locks.
 func isExemptFromLocks(id session.Identity, req *dispatch.Request, st *dialect.Statement) bool {
 	isDirect := req.Depth <= 0 && st.Kind != dialect.Call
 	switch id.Role {
@@ -145,7 +144,7 @@ func (r *run) lockOnCall(
 	v := r.x.Env.DB.View()
 	defer v.Release()
 	p, err := r.x.procedures.Get(v, procedure.Key(ns, name))
-	if err != nil || !p.Writes { // the call reports err
+	if err != nil || !p.Writes { // a read-only procedure needs no lock; the CALL reports err
 		return nil
 	}
 	for i := range p.Steps {
@@ -192,13 +191,14 @@ func (r *run) lockCausing(err error) *migrationlock.Lock {
 		replica.IsElsewhere(err) || !changedNothing(err) || r.owners.jobTable != nil {
 		return nil
 	}
-	// Refresh the catalogue: the CALL may have read a procedure that is newer than its locks.
+	// Reload the catalogue: it may lack the lock of a migration that has changed the procedure.
 	if r.st.Kind == dialect.Call && !r.x.Reader.Alone() && r.x.Reader.Follow() != nil {
 		return nil
 	}
 	orDefinitions := !fault.Is(err, fault.Raised)
 	lock := r.lockOn(r.x.Reader.Catalog.Snapshot(), r.st, orDefinitions)
-	if lock == nil && r.plannedOn != nil { // the lock may have ended just now
+	// The migration may have released its lock just now, so also check the attempt's catalogue.
+	if lock == nil && r.plannedOn != nil {
 		lock = r.lockOn(r.plannedOn, r.st, orDefinitions)
 	}
 	return lock
@@ -223,7 +223,8 @@ func (r *run) waitForMigration(
 	if inTransaction {
 		refusal.Message = "the transaction was rolled back: " + refusal.Message
 	}
-	if r.req.Hosted != nil || r.req.Atomic || r.req.DryRun { // these clients send no ROLLBACK
+	// MySQL, atomic and dry-run clients send no ROLLBACK, so leave no failed transaction behind.
+	if r.req.Hosted != nil || r.req.Atomic || r.req.DryRun {
 		r.session.End(nil)
 	} else {
 		r.session.End(refusal)
@@ -231,7 +232,7 @@ func (r *run) waitForMigration(
 	if !inTransaction && r.mayWriteBoundRow() {
 		return refusal
 	}
-	// A transaction waits too, or its client would use up its retries within milliseconds.
+	// Wait even if the transaction is lost, or its client would use up its retries in milliseconds.
 	ended, err := r.x.awaitLock(ctx, r.id, lock, until)
 	if err != nil || ended && !inTransaction {
 		return err

@@ -15,9 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// dispatchHosted runs a statement of a MySQL session on the node that hosts the
-// session's transaction and locks. The statement starts again after each wait for a
-// lock.
+// dispatchHosted runs a statement of a MySQL session on the node that hosts the session's
+// transaction and locks. The statement starts again after each wait for a lock.
 func (r *run) dispatchHosted(ctx context.Context, emit Sink) error {
 	defer func() { r.locks = nil }()
 	hosted := transaction.Hosted{ID: r.id, Statement: r.st, Options: r.req.Hosted,

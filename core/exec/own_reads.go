@@ -40,7 +40,7 @@ func (l *leaderRouter) Route(owner ident.UserID) error {
 	}
 	log, shard := r.x.Reader.Log, r.x.Env.DB.Layout().Of(owner)
 	leader, _ := log.Leader(shard)
-	// The leader refuses a request for a user or group whose shard it lacks.
+	// Forward only requests the leader will accept: it may lack another user's or group's shard.
 	isAccepted := owner == r.id.Owner() || r.id.Acting() == "" && r.id.Group == ""
 	if leader != 0 && leader != log.Node() && isAccepted && r.isForwardable() &&
 		len(r.req.Attached) == 0 && r.allowsRemote() {

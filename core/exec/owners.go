@@ -37,8 +37,8 @@ type OwnerServices struct {
 type ownerPlan struct {
 	remoteGroups []ident.UserID // the groups of ns.groups.t that are read from other nodes
 	jobTable     *ddl.Table     // the target of a write to ns.*.t, which runs as a job
-	jobSource    bulk.Source    // the table that such a job reads, if it inserts
-	jobNow       int64          // such a job's NOW() in Unix microseconds, if it has AS OF
+	jobSource    bulk.Source    // the table that an INSERT into ns.*.t selects from
+	jobNow       int64          // NOW() for a write to ns.*.t with AS OF, in Unix microseconds
 	ownTable     *ddl.Table     // a table of which a dba reads only their own rows
 	dumpedTable  *ddl.Table     // a table that mysqldump reads without naming an owner
 	groupTable   *ddl.Table     // a table of groups that is read without naming a group
@@ -58,7 +58,6 @@ func (x *Executor) rightsIn(id session.Identity, v *store.View) *access.Rights {
 		Groups: groupsInView{x.groups, v}}
 }
 
-// requireOwners returns an error unless ServeOwners has been called.
 func (x *Executor) requireOwners() error {
 	if x.gather == nil {
 		return fault.New(fault.Unsupported, "the rows of other owners cannot be used here")
@@ -152,7 +151,7 @@ func (j ownerResolver) OpenProfile(
 		return nil, false, err
 	}
 	j.run.locks.NoteOtherOwners()
-	// A live query runs where its rows are, so Env.Reads has to send it there.
+	// A live query can't read remote rows: treat it as local, so that ReadsOwner forwards it.
 	shard := t.ShardIn(env.Layout(), user)
 	local := j.run.inboxGroup != nil || env.Reads == nil || j.state.InView(shard)
 	if local {
@@ -166,7 +165,7 @@ func (j ownerResolver) OpenProfile(
 	} else {
 		owner, err = x.gather.Named(ctx, j.run.id, user)
 	}
-	if err != nil || owner != user { // the id is that of one of the caller's groups
+	if err != nil || owner != user { // the id names one of the caller's groups, so it is no profile
 		return nil, false, err
 	}
 	if err := st.Rights.CheckProfile(t, user); err != nil {
@@ -214,12 +213,13 @@ func (x *Executor) subscribeWithMembers(spec *live.Spec) (*live.Subscription, er
 	if err != nil {
 		return nil, err
 	}
-	spec.OnEnd = stop // after an error, the caller calls it
+	spec.OnEnd = stop // if Subscribe fails, our caller calls OnEnd to stop the watch
 	s, err := x.Hub.Subscribe(*spec)
 	if err != nil {
 		return nil, err
 	}
 	subscribed.Store(s)
-	s.MemberChanged("") // a result that it shares may have missed a change just now
+	// Force a refresh: a member's change before the Store above was not passed on to s.
+	s.MemberChanged("")
 	return s, nil
 }

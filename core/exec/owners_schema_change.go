@@ -38,7 +38,9 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 		insertsOnly = !slices.ContainsFunc(n.Actions, changesExisting)
 	case *ast.DropTable, *ast.DropTables, *ast.TruncateTable:
 		removes = true
-	case *ast.AlterNamespace: // a job that met the lock would hold up the migration's own statements
+	// A migration is locking tables. Wait for their jobs first: a job blocked by the lock would in
+	// turn block the migration's own statements.
+	case *ast.AlterNamespace:
 		ns := cmp.Or(n.Name, r.req.Namespace)
 		for _, name := range migrationlock.Tables(n.Set) {
 			if t, err := tables.Table(ns, name); err == nil && tables.MigrationLocks().On(ns, name) == nil {

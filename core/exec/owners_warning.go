@@ -33,7 +33,8 @@ func (r *run) noteOwnTable(t *ddl.Table, owner ident.UserID) {
 // checkDump refuses a query of mysqldump that would leave out the rows of other owners.
 func (r *run) checkDump(ctx context.Context) error {
 	t, search := r.owners.dumpedTable, r.x.Wiring.HasRowsOfOthers
-	onlyLocks := r.req.Hosted != nil && r.req.Hosted.KeepTableLock // as --no-data does too
+	// A query for LOCK TABLES returns no rows, and even mysqldump --no-data sends it, so allow it.
+	onlyLocks := r.req.Hosted != nil && r.req.Hosted.KeepTableLock
 	if t == nil || search == nil || onlyLocks {
 		return nil
 	}

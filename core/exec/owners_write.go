@@ -31,7 +31,7 @@ func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, e
 	r := j.run
 	rights, step := cmp.Or(j.step, r).rights(j.state), r.req.Step
 	if step != nil {
-		rights.Seen = nil // the statement that started the job is in the audit log
+		rights.Seen = nil // don't audit each step; the statement that started the job was audited
 	}
 	if err := r.x.requireOwners(); err != nil {
 		return nil, err
@@ -49,12 +49,14 @@ func (j ownerResolver) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, e
 		return nil, nil
 	}
 	inserts := r.x.infoOf(r.st).inserts
-	if env.Reads != nil { // as a write, an INSERT would skip the barrier that the checkpoint needs
+	// Open the shard as a read even for an INSERT, so that this node first catches up with the
+	// shard's log. Otherwise it could read an outdated checkpoint of the job's progress.
+	if env.Reads != nil {
 		if err := env.Reads(t, step.Shard(), !inserts); err != nil {
 			return nil, err
 		}
 	}
-	if inserts { // OpenInsert follows, once the source is known
+	if inserts { // for an INSERT, the query engine gets the key range from OpenInsert
 		return nil, nil
 	}
 	return j.openStep(env, bulk.Tables{Target: t, Source: t, ByOwner: true, ByKey: true})
@@ -81,7 +83,7 @@ func (j ownerResolver) OpenInsert(env *result.Env, target, source *ddl.Table, by
 
 func (j ownerResolver) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
 	step := j.run.req.Step
-	if step.Owner == "" { // the query engine checks the owner of each row
+	if step.Owner == "" { // the step spans owners, so the query engine checks rights row by row
 		return step.Open(env.View, tables, true)
 	}
 	visible, err := j.run.rights(j.state).Visibility(tables.Target, result.AllOwners, step.Owner)
@@ -106,8 +108,8 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		defer release()
 		identified = request.Command()
 	}
-	// The job's record identifies a retry only until it expires, so a client's number is stored as
-	// well. It is under the negated statement number, where tryWrite does not look for a result.
+	// A job's record detects a retried request only until it expires, so also record the request's
+	// sequence number. The negated statement number keeps tryWrite from taking it for a result.
 	var numbered *commit.Request
 	if r.numbered() {
 		var err error
@@ -155,7 +157,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		err = r.x.Commits.RecordChange(ctx, numbered, "{}")
 	}
 	if err == nil && kind == bulk.Insert && owners.jobSource.Table == 0 {
-		// Without a source table the job is short, and scripts expect to see its rows at once.
+		// An INSERT without a source table is short, and scripts expect its rows at once: wait.
 		fair.Pause(ctx)
 		rec, err = r.x.owners.Jobs.Await(ctx, rec.ID)
 	}
@@ -194,9 +196,8 @@ func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.S
 	return x.sessions.Run(ctx, st.By, req, discard)
 }
 
-// lookupAsRestored is lookupTarget, but treats a dropped user who can still be
-// restored as active. The jobs of a migration use it, so that they change those
-// users' rows too.
+// lookupAsRestored is lookupTarget, but treats a dropped user who can still be restored as active.
+// The jobs of a migration use it, so that they change those users' rows too.
 func (x *Executor) lookupAsRestored(user ident.UserID) (access.Target, error) {
 	target, err := x.lookupTarget(user)
 	target.Dropped = target.Dropped && !target.Restorable

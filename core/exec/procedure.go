@@ -119,7 +119,7 @@ func (r *run) queueCall(ctx context.Context, key string, turn *commit.Turn) erro
 		return nil
 	}
 	fair.Pause(ctx)
-	return turn.WaitForOwner(ctx, r.id.Owner()) // tryCall reports an error of Get, if it persists
+	return turn.WaitForOwner(ctx, r.id.Owner()) // if Get failed, tryCall will report it
 }
 
 // tryCall makes one attempt of a CALL. It returns errReplan if another one is needed.
@@ -193,7 +193,8 @@ func (r *run) tryCall(
 	return nil, errReplan
 }
 
-// onCallState is onState for a CALL. The state has the latest grants and the owner's shard.
+// onCallState calls plan with a snapshot that has the latest grants and the shard of the CALL's
+// user or group. The caller releases the snapshot.
 func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.State) error) (
 	*reading.State, error,
 ) {
@@ -203,9 +204,11 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 		st.Frozen = tx.Reads
 	}
 	if !r.x.Reader.Alone() && r.namesOwners(key) {
-		st.Text = "" // don't cache the shards, or each call would wait for those of all earlier owners
+		// The reader caches a statement's shards by its text, and waits for them next time. These
+		// vary with the arguments, so turn the cache off, or the list would keep growing.
+		st.Text = ""
 	}
-	// A visitor needs a shard of its own only to record a request id.
+	// An anonymous visitor owns no rows, so their shard is needed only to record a request id.
 	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != ""
 	audited := len(r.auditedUses)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
@@ -229,7 +232,7 @@ func (r *run) namesOwners(key string) bool {
 	v := r.x.Env.DB.View()
 	defer v.Release()
 	p, err := r.x.procedures.Get(v, key)
-	return err == nil && len(p.Owners) > 0 // the call reports err
+	return err == nil && len(p.Owners) > 0
 }
 
 // callInTransaction adds the writes of a CALL to the open transaction, all or none.
@@ -267,7 +270,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 		s.Release()
 	}
 	if err == nil {
-		r.memory.Set(returnedSize(planned)) // the transaction takes over the charge for the writes
+		r.memory.Set(returnedSize(planned)) // keep only the result's memory; tx pays for the writes
 		err = tx.Memory.Resize(tx.MemorySize())
 	}
 	if err == nil {
@@ -293,7 +296,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 func (r *run) keepReads(
 	ctx context.Context, s *reading.State, c *invocation, planned *result.Result,
 ) error {
-	// A MySQL transaction has read the newest state, so it needs no check now.
+	// A locking (MySQL) transaction reads the newest rows, so its reads can't be outdated yet.
 	if len(planned.Columns) > 0 && !c.procedure.Invoker && !r.session.Tx.IsLocking() {
 		if err := r.x.Commits.CheckReads(ctx, s.View, &c.reads); err != nil {
 			return err
@@ -387,11 +390,14 @@ func (r *run) recheckCalls(ctx context.Context) error {
 	for call := range calls {
 		if err := r.recheckCall(v, call); err != nil {
 			ns, _, _ := strings.Cut(call.Key, ".")
-			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil { // a migration may restore it
+			// A running migration may have revoked the right only briefly, so wait for its lock.
+			if lock := locks.Of(ident.NamespaceID(ns)); lock != nil {
 				return r.blockOn(lock)
 			}
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
-			if r.x.Reader.Doubts(refusal) { // a retry of the COMMIT must fail in the same way
+			// This error triggers a retry after a catalogue refresh. Mark the transaction as
+			// failed, so that the retried COMMIT returns the same error.
+			if r.x.Reader.Doubts(refusal) {
 				r.session.End(refusal)
 			}
 			return refusal

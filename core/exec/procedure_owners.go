@@ -33,8 +33,8 @@ var (
 // namedOwner is the owner that an @user(value) or @group(value) resolves to in one attempt.
 type namedOwner struct {
 	id ident.UserID // "" if the owner does not exist or may not be used
-	// lacksAccount is set for a user whose rows only a back end can have created. Writes are refused,
-	// or a typing error would credit whoever signs up under that id, with a new quota for each id.
+	// lacksAccount is set if no account has this user id. Writes are refused, or a mistyped id
+	// would store rows for whoever later signs up under it, with a new quota for each id.
 	lacksAccount bool
 	isNull       bool
 }
@@ -42,16 +42,15 @@ type namedOwner struct {
 // nameOwner resolves the value that a step has computed for o, and stores it in c.owners.
 func (c *invocation) nameOwner(o *procedure.OwnerValue, v value.Value) (err error) {
 	named := namedOwner{id: o.Parse(v), isNull: v.IsNull()}
-	if named.id != "" && !o.IsGroup { // a group is looked up on its shard, once that is open
+	if named.id != "" && !o.IsGroup { // a group is checked later, in OpenOwnerValue
 		named, err = c.checkUser(named.id)
 	}
 	c.owners[o.Number-1] = named
 	return err
 }
 
-// checkUser looks up a user's account, and makes the commit fail if the account
-// changes meanwhile. The result's id is "" if the procedure may not use that user's
-// rows.
+// checkUser looks up a user's account, and makes the commit fail if the account changes meanwhile.
+// The result's id is "" if the procedure may not use that user's rows.
 func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	x, caller := c.caller.x, c.caller.id
 	accounts, key := catalog.KeptUsers.Table(), value.AppendKey(nil, value.NewText(string(user)))
@@ -67,7 +66,7 @@ func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	if user == caller.Acting() || user == c.signingIn() {
 		return namedOwner{id: user}, nil
 	}
-	v := x.Env.DB.View() // a transaction's state may be older than a suspension
+	v := x.Env.DB.View() // the transaction's snapshot may predate the account's suspension
 	defer v.Release()
 	var account ddl.User
 	seq, err := catalog.KeptUsers.Get(x.Env.DB, v, string(user), &account)
@@ -93,7 +92,7 @@ func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int,
 	}
 	if named.id != "" && !(write && named.lacksAccount) {
 		exact := *env
-		exact.Named = nil // Named could mistake a user's id for a group's
+		exact.Named = nil // the id is already resolved; Named could take a user for a group
 		owner, err := exact.Open(t, named.id, write)
 		isMissing := fault.Is(err, fault.GroupNotFound)
 		if _, isGroup := named.id.Group(); isGroup && (err == nil || isMissing) {
@@ -104,8 +103,8 @@ func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int,
 		}
 	}
 	if write {
-		// Steps have no conditions, so INSERT ... SELECT without rows is the way to skip one, as for
-		// a webhook's event that names no user. Most sign-ins have no guest whose rows to remove.
+		// Procedures have no IF, so a step is skipped by an INSERT ... SELECT of no rows. Allow a
+		// NULL owner for that, and for sign-ins without a guest, but fail if a row is written.
 		if !named.isNull || j.step.st.Kind != dialect.Insert && c.signingIn() == "" {
 			return "", missing
 		}

@@ -41,18 +41,18 @@ type invocation struct {
 	tx        *commit.Transaction
 
 	reads    readset.Set  // validated at commit: the reads of policies and a definer's steps
-	ownReads *readset.Own // the reads of an invoker's steps; nil if they are not validated
+	ownReads *readset.Own // reads made with the caller's rights; nil if not validated
 	inserted commit.LastInsert
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
 	owners   []namedOwner                      // the resolved procedure.Owners, by index
-	undo     labels.UndoReport                 // summed over all steps
+	undo     labels.UndoReport                 // estimated cost of undoing all steps' writes
 
 	readsHidden  bool  // a step has opened a table that the caller may not read
-	writeRefusal error // returned if the current step writes a row; see OpenOwnerValue
+	writeRefusal error // set if the step's owner is NULL; returned if it writes a row
 }
 
-// adjust makes the environment of a step see the call's writes, and the caller as its user.
+// adjust sets up env for a procedure's statement: it sees the CALL's writes and the caller's user.
 func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
 	groups := c.caller.ownerResolver(s)
 	groups.step = step
@@ -72,7 +72,7 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	if err := c.bindArgs(args); err != nil {
 		return nil, inContext(err, "procedure "+p.FullName())
 	}
-	// A table may have been created or altered since the procedure was.
+	// Recheck the parameters against the tables, which may have changed since CREATE PROCEDURE.
 	rights := c.caller.rights(s)
 	rights.ID = c.id
 	if err := p.CheckParams(s.Catalog, p.Namespace, rights.MaySee); err != nil {
@@ -119,11 +119,10 @@ func inContext(err error, where string) error {
 	return &e
 }
 
-// argument is an evaluated argument of a CALL.
 type argument struct {
 	value.Value
-	fromJSON bool // it is a parameter of the request, where BYTES are base64
-	isObject bool // it is the only argument: an object with the real ones by name
+	fromJSON bool // the value came from a JSON parameter, so BYTES are in base64
+	isObject bool // the value is a JSON object that holds all arguments by name
 }
 
 // evaluateArgs evaluates arguments with the caller's own rights, in the nested run n, which holds
@@ -188,7 +187,7 @@ func (c *invocation) bindArgs(args []argument) error {
 	if err != nil {
 		return err
 	}
-	args = slices.Clip(args) // don't share the array: another attempt may find other defaults
+	args = slices.Clip(args) // make append copy, since a retry reuses the caller's args
 	for _, v := range defaults {
 		args = append(args, argument{Value: v})
 	}
@@ -236,7 +235,8 @@ func (c *invocation) runStep(
 		return nil, err
 	}
 	rows, err := n.readRows(ctx, planned.Rows, isLast, &r.memory)
-	// Like a policy, a check must not pass because a conversion has failed.
+	// In a RAISE or a sign-in procedure, a failed conversion is an error instead of a warning, so
+	// that a malformed argument can't pass a check.
 	if err == nil && planned.Warnings != nil && (step.Raises || c.signingIn() != "") {
 		err = steps.CheckArguments(*planned.Warnings)
 	}

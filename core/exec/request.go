@@ -23,9 +23,8 @@ type Query struct {
 type Request struct {
 	SQL    string
 	Params []value.Value // allowed only if SQL is a single statement
-	// Batch replaces SQL and Params with statements that each have their own
-	// parameters. With Atomic they are one transaction, and a last Result, of a
-	// COMMIT, has its seq.
+	// Batch replaces SQL and Params with statements that each have their own parameters. With
+	// Atomic they are one transaction, and a last Result, of a COMMIT, has its seq.
 	Batch  []Query
 	Atomic bool
 	// JSONParams is set if all parameters came as JSON, where BYTES are base64.
@@ -55,8 +54,8 @@ type Request struct {
 	// lists what they would have changed: table_name, operation, old_row and new_row.
 	DryRun bool
 
-	// OneRead refuses all but one statement of the classes Read and Session. Its rows may take as
-	// long as the statement's time allows. To prevent changes, set the identity's ReadOnly.
+	// OneRead allows only a single statement, which must be a read or a session setting. Its rows
+	// may stream until the statement timeout. To prevent changes, set the identity's ReadOnly.
 	OneRead bool
 	// OneStatement refuses a text with several statements before any of them runs.
 	OneStatement bool
@@ -64,7 +63,7 @@ type Request struct {
 	Shard ident.ShardID
 	// SkipForeignKeys is foreign_key_checks = 0 for the server's own statements. It is not forwarded.
 	SkipForeignKeys bool
-	// LongKeys lifts Limits.KeyBytes, for rows that were stored before. It is not forwarded.
+	// LongKeys lifts Limits.KeyBytes, so that an import can restore long keys. It is not forwarded.
 	LongKeys bool
 
 	// Remote is the client's address for the audit log, "" when not known.
@@ -73,7 +72,7 @@ type Request struct {
 	Called string
 	// Depth is the length of the chain of flows that led to the request; 0 for a client's.
 	Depth int
-	// Trace is the trace that the request belongs to, the zero value for none.
+	// Trace is the distributed tracing context of the request, or the zero value for none.
 	Trace trace.Context
 
 	// Attached maps the names in FILE('name') to the ids of the uploads that came with the request.
@@ -81,9 +80,9 @@ type Request struct {
 
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
 	MySQL *result.MySQLSession
-	// Hosted is set by the engine if Session holds a MySQL session's transaction and locks.
+	// Hosted has the locking options of a MySQL session whose transaction is in Session, or is nil.
 	Hosted *sessionwire.Options
-	// Progress is set by the engine if the request may run in parts on several nodes.
+	// Progress tracks the statements done so far, if the request may move between nodes; else nil.
 	Progress *sessionwire.Progress
 }
 

@@ -19,12 +19,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// request returns the key and fingerprint under which the statement's result is
-// recorded, so that a repeated request gets the same result. It returns nil if
-// there is no request id.
+// request returns the key and fingerprint under which the statement's result is recorded, so that a
+// repeated request gets the same result. It returns nil if there is no request id.
 func (r *run) request() (*commit.Request, error) { return r.requestAt(r.number) }
 
-// requestAt is request, for the statement with the given number.
 func (r *run) requestAt(number int) (*commit.Request, error) {
 	if r.req.RequestID == "" {
 		return nil, nil
@@ -58,9 +56,9 @@ func (r *run) importDepth() int {
 	return importmark.OwnFile
 }
 
-// writer returns the user who has sent the statement, or on whose behalf a back end has. It is ""
-// for a visitor, for a step with the rights of a back end's flow, and for the server's own writes.
-// Otherwise importing old messages would make an assistant's flow call their tools again.
+// writer returns the user whose rights a flow's model tools get for this statement's writes: the
+// acting user. It is "" for a visitor, for a step with the rights of a back end's flow, and for the
+// server's own writes, or importing old messages would make a flow call their tools again.
 func (r *run) writer() ident.UserID {
 	if r.id.ExemptFromRules || r.id.Caller == principal.Visitor || r.id.Role == ident.RoleSystem {
 		return ""
@@ -82,9 +80,8 @@ func (r *run) recordID(as ident.UserID, number int) string {
 		r.req.RequestID
 }
 
-// identifyingText returns the text that goes into the request's fingerprint. If the
-// statement may hold a password, it is only the kind and the object, since no hash
-// of a password may be stored.
+// identifyingText returns the text that goes into the request's fingerprint. If the statement may
+// hold a password, it is only the kind and the object, since no hash of a password may be stored.
 func (r *run) identifyingText() string {
 	if r.x.infoOf(r.st).Secret {
 		return r.st.Kind.String() + " " + statement.Object(r.st.Node, "")
@@ -203,9 +200,8 @@ func (r *run) recordFailure(ctx context.Context, emit Sink, failure error) error
 	return emit(res)
 }
 
-// failedRequest returns the request under which the statement's failure is
-// recorded: its own, or that of its transaction. It returns nil if the request has
-// no COMMIT for that transaction.
+// failedRequest returns the request under which the statement's failure is recorded: its own, or
+// that of its transaction. It returns nil if the request has no COMMIT for that transaction.
 func (r *run) failedRequest() (request *commit.Request, isTransaction bool, err error) {
 	switch {
 	case r.st.Kind == dialect.Commit:

@@ -29,15 +29,16 @@ import (
 // the five seconds after a crash, and the offset between nodes.
 const clockLead = 10 * time.Second
 
-// restrictResume sets spec.MayResume by the rules above. REQUIRES: requireMembership was called.
+// restrictResume sets spec.MayResume, so that a live query resumes only from a cursor since which
+// the subscriber has always been allowed to read its rows. Call requireMembership first.
 func (r *run) restrictResume(spec *live.Spec) {
 	x, member, tables := r.x, spec.Member, r.tablesWithRules(spec)
 	g, ofGroup := spec.User.Group()
 	earliest := r.grantsRecordedSince(spec)
 	switch {
 	case r.readsProfile, readsDeletedRows(spec.Query):
-		// Readers of a profile get only current rows, and the contents of deleted rows depend on
-		// the role that the subscriber had at the cursor.
+		// Never resume these. Another user's profile may be read only as it is now, and the right
+		// to see deleted rows depends on the role that the subscriber had at the cursor.
 		spec.MayResume = func(clock.Seq) (bool, error) { return false, nil }
 	case !ofGroup:
 		spec.MayResume = func(cursor clock.Seq) (bool, error) {
@@ -87,7 +88,6 @@ func (r *run) tablesWithRules(spec *live.Spec) (tables []*ddl.Table) {
 	return tables
 }
 
-// readableSince reports whether a grantee has had SELECT on all tables ever since a cursor.
 func readableSince(tables []*ddl.Table, g ddl.Grantee, cursor clock.Seq) bool {
 	return !slices.ContainsFunc(tables, func(t *ddl.Table) bool {
 		return !t.Grant(g, ddl.SelectPrivilege).Allowed || cursor < t.SelectGranted[g]

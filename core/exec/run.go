@@ -51,36 +51,36 @@ type run struct {
 	placedFor   ident.ShardID // the shard for which the statement was sent to this node, or 0
 	forwardable bool          // the statement may still be sent to another node instead
 
-	mustVerify bool // a plan assumed wrongly that a key was new, so the next looks keys up
+	mustVerify bool // look up inserted keys, since an attempt wrongly assumed they were new
 	localOnly  bool // the statement may not use the shards of other nodes
-	// readsProfile is set during planning if a user's rows are read through the option READERS.
+	// readsProfile is set if the plan reads another user's rows through the table option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
 	opensTemporary bool
 	guess          guessState
-	fillingTable   ident.TableID // the hidden table that the statement inserts into; see FillTable
+	fillingTable   ident.TableID // the still hidden table that CREATE TABLE ... AS SELECT fills
 
 	memory   memory.Account   // open while the statement runs
-	deadline deadline.Context // unused in a nested run
+	deadline deadline.Context // the statement's timeout; unused in a nested run
 
 	auditedUses []tableUse     // the tables that were used for other users
-	users       dispatch.Users // the accounts when a write began, to detect a drop; else nil
+	users       dispatch.Users // the accounts as a write began, to detect DROP USER; else nil
 
-	counts *result.WriteCounts // of the completed write; nil before that
+	counts *result.WriteCounts // the row counts of the completed write; nil before that
 	claims constraints.Claims  // reserved AUTO_INCREMENT values; see finishClaims
 
-	fillResult *Result // the result of the statement's FillTable, or nil
+	fillResult *Result // the result of the INSERT of CREATE TABLE ... AS SELECT, or nil
 
-	unrecordedAnswer *statement.Answer // such as a new secret; see statement.Call.Once
+	unrecordedAnswer *statement.Answer // output that is not saved for retries, e.g. a secret
 	warnings         *[]string         // added to the statement's result; may be nil
 
-	process *activity.Process // the statement's entry on the Board; nil if it is not listed
-	usage   *cost.Usage       // nil if the run is not measured
+	process *activity.Process // its entry in the node's list of running statements, or nil
+	usage   *cost.Usage       // counters for the resources it uses; nil if not measured
 
 	files        map[string]*NewFile // the uploads to commit, by their names in FILE('name')
-	earlierFiles *commit.Answer      // the answer to an earlier copy that stored files, or nil
+	earlierFiles *commit.Answer      // the result of an earlier try that stored the files, or nil
 
-	// inboxGroup points to Subscription.Of while a live query is compiled, and is nil otherwise.
+	// inboxGroup is the group a live query is limited to ("" for none); nil unless compiling one.
 	inboxGroup *ident.GroupID
 
 	part *predicate.Part // the part of a live query's result to compute; nil elsewhere
@@ -90,17 +90,17 @@ type run struct {
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // if not nil, replaces the rows of the query's system table
 
-	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
+	locks *transaction.Locks // the MySQL session's row and table locks; nil in other sessions
 
 	plannedOn    *catalog.Snapshot   // the catalogue of the last attempt, or nil
 	blockingLock *migrationlock.Lock // the lock that blocked the last attempt, or nil
 
-	embeddings *embeddings // shared with nested runs; nil refuses EMBED
+	embeddings *embeddings // the vectors computed for EMBED, or nil if EMBED is not allowed
 
 	// These are set while the statement is planned.
 	owners    ownerPlan
 	validated readset.Set // reads that the commit validates, such as those of policies
-	ownReads  readset.Own // the statement's own reads; see resetOwnReads
+	ownReads  readset.Own // rows read by the statement's own SQL, also validated at commit
 }
 
 // rest returns the statements of the request that follow this one.
@@ -122,7 +122,7 @@ func (r *run) nested() *run {
 // runStatement implements dispatch.Manager.RunStatement. It is the entry point of every statement.
 func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink dispatch.Sink,
 ) error {
-	both := new(struct { // one allocation
+	both := new(struct { // allocated together, to save an allocation per statement
 		run        run
 		embeddings embeddings
 	})
@@ -148,9 +148,9 @@ func (r *run) execute(ctx context.Context, sink dispatch.Sink) (err error) {
 		ctx = job.WithDepth(ctx, r.req.Depth)
 	}
 	defer r.memory.Close()
-	defer r.claims.End(true) // needed only after a panic; see finishClaims
+	defer r.claims.End(true) // releases reserved AUTO_INCREMENT values after a panic
 	r.enter(began)
-	err = errPanic // the deferred function sees this only after a panic
+	err = errPanic // overwritten on return, so only a panic is recorded as errPanic
 	defer func() { r.leave(err) }()
 	return r.explainKill(ctx, r.doWithin(ctx, sink))
 }
@@ -174,10 +174,9 @@ var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KIL
 // doWithin runs the statement until the deadline of ctx, and then records its
 // failure and its audit entries.
 //
-// It retries a statement that a migration's lock has blocked, until lockDeadline
-// (at most 10 seconds). runWithCatchUp adds the retries for a node that is behind.
-// Both are safe because they follow only a refusal, which has changed nothing, and
-// stop once a result has been emitted.
+// It retries a statement that a migration's lock has blocked, until lockDeadline (at most 10
+// seconds). runWithCatchUp adds the retries for a node that is behind. Both are safe because they
+// follow only a refusal, which has changed nothing, and stop once a result has been emitted.
 func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 	original, emitted, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
@@ -188,7 +187,7 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
-		// The query in a definition runs later, perhaps with a group, so it gets no warning.
+		// Warn of a missing group, but not in a definition, whose query may later run with one.
 		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
 		}
@@ -247,7 +246,7 @@ func (r *run) runWithCatchUp(ctx context.Context, emit Sink, emitted *bool) (
 ) {
 	original, tx := r.id, r.session.Tx
 	auditable, err = r.runOnce(ctx, emit)
-	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
+	endedTransaction := tx != nil && r.session.Tx != tx // a MySQL statement may begin a new one
 	for tries := 0; !*emitted && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
 		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
 			break
@@ -288,11 +287,11 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 	if r.id.ReadOnly {
 		st := dispatch.Statement{ID: r.id, Request: r.req, Parsed: r.st, State: r.session}
 		if err := st.CheckReadOnly(); err != nil {
-			return true, err // so that the audit log counts it like other refusals
+			return true, err // true: the audit log counts this refusal
 		}
 	}
 	if r.req.Hosted != nil && (r.st.Kind == dialect.Commit || r.st.Kind == dialect.Rollback) {
-		return true, r.dispatchHosted(ctx, emit) // a session may always end its own transaction
+		return true, r.dispatchHosted(ctx, emit) // ending a transaction needs no rights
 	}
 	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
 		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
@@ -301,7 +300,7 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 		return false, fault.New(fault.PermissionDenied, "a visitor may not run %s; log in", r.st.Kind)
 	}
 	if err := r.x.Deny.Check(r.id.Role, r.st.Kind, r.st.Node); err != nil {
-		return true, err // so that the audit log counts it like other refusals
+		return true, err // true: the audit log counts this refusal
 	}
 	class := r.class()
 	if r.session.Tx != nil && (class == dialect.Schema || class == dialect.Account) {
@@ -312,13 +311,13 @@ func (r *run) runOnce(ctx context.Context, emit Sink) (auditable bool, err error
 	if class == dialect.Write && r.users == nil {
 		id := r.id
 		if id.Role == ident.RoleSystem && r.st.Kind == dialect.Insert {
-			id.As = id.User() // check this user too, so that no import writes for a dropped one
+			id.As = id.User() // also check the target user, so no import writes for a dropped one
 		}
 		if r.users, err = dispatch.NoteUsers(r.x.Accounts, id); err != nil {
 			return false, err
 		}
 	}
-	if r.req.Label != "" && class != dialect.Write { // changes of temporary tables count as writes
+	if r.req.Label != "" && class != dialect.Write {
 		return true, r.dispatchLabelled(ctx, emit)
 	}
 	return true, r.dispatchWithEmbeddings(ctx, emit)
@@ -390,7 +389,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 // env returns the environment in which the query engine runs the statement on s.
 // The caller must not release s while the environment is in use.
 func (r *run) env(s *reading.State) *result.Env {
-	all := &struct { // one allocation
+	all := &struct { // allocated together, to save allocations per statement
 		env      result.Env
 		rights   groupCheckingRights
 		groups   ownerResolver
@@ -415,14 +414,15 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.mustVerify || r.x.PlanAll
-	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth { // an erasure must not fail
+	// Don't limit key size when erasing a user replaces their id by an alias, which must not fail.
+	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth {
 		env.MaxKeyBytes = r.x.limits.KeyBytes
 	}
 	env.Memory, env.Usage = &r.memory, r.usage
 	r.session.ShowInsertID(env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()
-	// A procedure's steps may have more rights than its caller.
+	// Procedures ignore foreign_key_checks = 0, since they may have more rights than their caller.
 	env.SkipsForeignKeys = (r.req.SkipForeignKeys || !r.req.MySQL.ChecksForeignKeys()) &&
 		r.stepOf == nil && access.MaySkipForeignKeys(r.id.Role)
 	if r.x.Links != nil {
@@ -465,7 +465,7 @@ func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
 	if r.seesTemporary() {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}
-	if r.id.Role != ident.RoleUser { // that role can't act for others, so it is not audited
+	if r.id.Role != ident.RoleUser { // a plain user can't act for others, so needs no audit
 		rights.Seen = r.noteTableUse
 	}
 	return rights
@@ -485,7 +485,8 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	if res.SetsInsertID { // the id is sent before the rows
+	// The query calls LAST_INSERT_ID(expr). That id is sent before the rows, so read them all now.
+	if res.SetsInsertID {
 		all, err := r.readRows(ctx, res.Rows, true, &r.memory)
 		if err != nil {
 			return err
@@ -505,9 +506,8 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	return cmp.Or(r.session.ChargeLocks(), err)
 }
 
-// statementRows wraps a query's rows to apply the statement's timeout, KILL QUERY
-// and memory limit. Next ignores its own context, because the statement's ends no
-// later than the request's.
+// statementRows wraps a query's rows to apply the statement's timeout, KILL QUERY and memory limit.
+// Next ignores its own context, because the statement's ends no later than the request's.
 type statementRows struct {
 	result.Rows
 	ctx     context.Context
@@ -593,11 +593,10 @@ func (r *run) planOnState(ctx context.Context) (s *reading.State, res *result.Re
 // plan runs the query engine on s, which the caller still owns. For a write, the
 // result has the planned changes, and nothing is stored yet.
 //
-// If a table was dropped or replaced during planning, the engine fails with
-// TRANSACTION_CONFLICT. On a standalone server, plan then retries once, without
-// waiting, with the current catalogue. That is safe because planning proposes
-// nothing, and the first result is discarded. In a cluster it returns that error,
-// or reading.ErrAgain for a shard without a barrier, and Reader.Read retries.
+// If a table was dropped or replaced during planning, the engine fails with TRANSACTION_CONFLICT.
+// On a standalone server, plan then retries once, without waiting, with the current catalogue. That
+// is safe because planning proposes nothing, and the first result is discarded. In a cluster it
+// returns that error, or reading.ErrAgain for a shard without a barrier, and Reader.Read retries.
 // core/route/write.go describes the retries around this one.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
 	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // frees an earlier plan's memory
@@ -628,13 +627,12 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	if err == nil && res.HintWarnings != nil {
 		r.warnings = &res.HintWarnings
 	}
-	if err == nil && res.Writes != nil && r.usage != nil { // only the last attempt counts
+	if err == nil && res.Writes != nil && r.usage != nil { // replace an earlier attempt's counts
 		r.usage.RowsWritten, r.usage.RowsReturned = int64(res.Writes.Len()), returnedRows(res)
 	}
 	return res, err
 }
 
-// timeout returns the time that the statement may take.
 func (r *run) timeout() time.Duration {
 	if f := r.x.infoOf(r.st).Timeout; f != nil {
 		if t := f(r.st.Node); t > 0 {

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// call returns the run as the statement.Call that the handlers in core/statement receive.
 func (r *run) call() *statement.Call {
 	return &statement.Call{
 		ID: r.id, Statement: r.st, Namespace: r.req.Namespace, Runner: (*runner)(r),

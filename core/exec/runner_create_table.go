@@ -20,8 +20,8 @@ type columnDeriver interface {
 		columns []ddl.Column, perOwner []*ddl.Table, err error)
 }
 
-// TableColumns binds a query with the statement's rights and parameters; see
-// sql/engine.Engine.TableColumns.
+// TableColumns returns the columns of the table that CREATE TABLE ... AS SELECT would make from
+// query, without running it. It uses the statement's rights and parameters.
 func (c *runner) TableColumns(ctx context.Context, query string, mysql bool) (
 	columns []ddl.Column, perOwner []*ddl.Table, err error,
 ) {

@@ -110,7 +110,7 @@ func (r *run) tryPlanned(ctx context.Context, plan func(*command.Request) (*resu
 	if planned.Writes == nil {
 		request = nil // without writes, there is no command that could record the request
 	}
-	planned.Resolves = true // a duplicate key is a lost race, not the client's error
+	planned.Resolves = true // on a duplicate key, plan again: another writer got there first
 	fair.Pause(ctx)
 	return r.x.Commits.Write(ctx,
 		&commit.Statement{View: s.View, Planned: planned, Request: request, Turn: turn})

@@ -10,9 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
-// Run runs the statements of a request one after another. When one fails, those
-// before it stay done, and the *fault.Error names its number and, where known,
-// the position in the text.
+// Run runs the statements of a request one after another. When one fails, those before it stay
+// done, and the *fault.Error names its number and, where known, the position in the text.
 func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, sink Sink) error {
 	return x.sessions.Run(ctx, id, req.internal(), sink.internal)
 }
@@ -29,9 +28,8 @@ func (x *Executor) NewSession() *Session { return (*Session)(x.sessions.NewSessi
 // Close waits for a running request, and rolls back the open transaction, if any.
 func (s *Session) Close() { s.internal().Close() }
 
-// Unbind deletes the rows that are bound to the session. Call it before Close if a
-// request has set Bind. Rows that it fails to delete are deleted when the database
-// is opened again.
+// Unbind deletes the rows that are bound to the session. Call it before Close if a request has set
+// Bind. Rows that it fails to delete are deleted when the database is opened again.
 func (s *Session) Unbind(ctx context.Context) error { return s.internal().Unbind(ctx) }
 
 // InTransaction reports whether a transaction is open. It waits for a running request.
@@ -41,7 +39,7 @@ func (s *Session) InTransaction() bool { return s.internal().InTransaction() }
 type MySQLOptions struct {
 	ConnectionID uint32 // the result of CONNECTION_ID()
 	Host         string // the client's host, for USER()
-	FoundRows    bool   // the client set CLIENT_FOUND_ROWS
+	FoundRows    bool   // UPDATE reports matched rather than changed rows (CLIENT_FOUND_ROWS)
 	Dumping      bool   // the client is mysqldump or a similar program
 	// Variables replaces the defaults of system variables that describe the server, such as port,
 	// have_ssl, max_allowed_packet and wait_timeout. Names are in lower case.
@@ -113,7 +111,6 @@ type RemoteSession interface {
 // the first request.
 func (x *Executor) RouteSessions(r SessionRouter) { x.sessions.Router = router{r} }
 
-// router implements dispatch.Router.
 type router struct{ SessionRouter }
 
 func (r router) Run(
@@ -127,7 +124,6 @@ func (r router) OpenSession(ctx context.Context, n ident.NodeID) (dispatch.Remot
 	return remoteSession{s}, err
 }
 
-// remoteSession implements dispatch.RemoteSession.
 type remoteSession struct{ RemoteSession }
 
 func (s remoteSession) Run(

@@ -47,7 +47,6 @@ func rowStatements() map[dialect.Kind]*kindInfo {
 	}
 }
 
-// allKinds merges rowStatements with the statements of other packages.
 func allKinds(others []statement.Table) map[dialect.Kind]*kindInfo {
 	all := rowStatements()
 	for _, t := range others {

@@ -34,7 +34,7 @@ type Subscription struct {
 	SQL     string
 	Options live.SubscribeOptions
 	Params  []value.Value
-	// JSONParams is set if Params came as JSON, as in Request.
+	// JSONParams is set if Params came as JSON, where BYTES are base64.
 	JSONParams bool
 	// Whole sends the complete row for every update, even if text was only appended.
 	Whole bool
@@ -44,16 +44,16 @@ type Subscription struct {
 	Remote    string // the client's address for the audit log, or ""
 	Notify    func()
 	Budget    *live.Budget // shared by the connection's live queries; nil for no limit
-	Peer      string       // the connection's peer, for system tables
-	// After and Known, if not nil, identify an ended subscription that this one
-	// continues; see live.Spec.
+	Peer      string       // the client's address and port, shown in system tables
+	// After and Known, if not nil, continue an ended subscription. After is one that a schema
+	// change has ended; Known is what the client has received from one that moved or lost its node.
 	After *live.Subscription
 	Known *live.Known
-	Ask   func() // checks that the subscriber is still connected; see live.Spec
+	Ask   func() // called at the subscription limit, to close this one if its client is gone
 	// Of restricts ns.groups.t to one group. Package route serves a live query on all of a user's
 	// groups by merging one subscription for each group, and one with "" that has no rows.
 	Of ident.GroupID
-	// Untrusted limits the memory for that group, because a stranger may have added the user to it.
+	// Untrusted limits the memory for the group in Of, since a stranger may have added the user.
 	Untrusted bool
 	// GoesOn makes package route reopen the live query, instead of ending it, after its table was
 	// altered or truncated. Who returns the subscriber's current identity for a reopening; if it is
@@ -69,14 +69,14 @@ func (x *Executor) Subscribe(ctx context.Context, id session.Identity, sub Subsc
 ) {
 	ctx, task := x.sessions.StartTask(ctx, id, len(sub.SQL))
 	defer task.Pause()
-	// Parsing and compiling can take as long as a statement, even if the query is then refused.
+	// Measure the parsing and compiling, which can cost as much as a statement even if they fail.
 	m := &liveMeter{x: x, id: id, sql: sub.SQL, namespace: sub.Namespace, remote: sub.Remote,
 		name: x.Board.Meter.Name(meter.Normalize(sub.SQL))}
 	err = m.Measure(ctx, func(ctx context.Context, _ *cost.Usage) (err error) {
 		s, err = x.subscribeOnCurrentSchema(ctx, id, sub)
 		return err
 	})
-	if err != nil && s != nil { // KILL QUERY came too late to stop it
+	if err != nil && s != nil { // KILL QUERY arrived after the subscription had opened
 		s.Close(live.Killed)
 		return nil, err
 	}
@@ -140,7 +140,9 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if replica.IsElsewhere(err) {
 		return nil, err
 	}
-	if mayBeInvalidView(err) { // a migration may be about to replace the view
+	// If a migration has locked the query's tables, it may be about to repair the view, so return
+	// the lock's error instead.
+	if mayBeInvalidView(err) {
 		for _, tables := range []*catalog.Snapshot{before, x.Reader.Catalog.Snapshot()} {
 			if lock := lockOnText(tables, query, sub.Namespace, true); lock != nil {
 				return nil, lock.Err()
@@ -160,7 +162,8 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	spec.ID, spec.Owner, spec.SQL, spec.Options = sub.ID, id.Caller, query, opts
 	if spec.OfGroups = spec.User == ident.EveryGroup && sub.Of == ""; spec.OfGroups {
-		spec.User = ident.GroupID(r.id.User()).Owner() // a user's id, so a group without rows
+		// The subscription with no group must have no rows, so use the user's id as a group id.
+		spec.User = ident.GroupID(r.id.User()).Owner()
 		spec.Options.From = nil
 	} else {
 		spec.Part = sub.Of != ""
@@ -207,7 +210,7 @@ func readsDeletedRows(q *predicate.Query) bool {
 // owner of the rows that it subscribes to.
 func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	spec := live.Spec{Owner: r.id.Caller}
-	r.localOnly = true // only a shard's replicas are notified of its changes
+	r.localOnly = true // a live query must run on a replica of its shard to see the changes
 	s, err := r.onState(ctx, func(s *reading.State) (err error) {
 		if err = s.Parse(); err == nil {
 			spec.Query, spec.User, err = r.x.SQL.CompileLive(ctx, text, r.liveEnv(s))
@@ -258,10 +261,9 @@ func (r *run) checkLiveAnywhere(ctx context.Context, text string) error {
 	return err
 }
 
-// closeIfStale ends a new subscription if its tables have changed since it was
-// compiled, or its shard has left this node. Such a change is published before the
-// hub ends the affected subscriptions, so one that was registered too late for that
-// sees the change here.
+// closeIfStale ends a new subscription if its tables have changed since it was compiled, or its
+// shard has left this node. Such a change is published before the hub ends the affected
+// subscriptions, so one that was registered too late for that sees the change here.
 func (x *Executor) closeIfStale(s *live.Subscription, follows []*ddl.Table) {
 	if s.Shard() != groupwatch.VirtualShard && !x.Reader.Log.Holds(s.Shard()) {
 		s.Close(live.Moved)
@@ -312,7 +314,7 @@ type rerunner struct {
 	req dispatch.Request
 	st  dialect.Statement
 
-	systemRows viewRows // nil unless the query reads a system table
+	systemRows viewRows // supplies the rows of the query's system table; nil if it reads none
 
 	overlay *writeset.Set // past rows that replace the stored ones for a resume; else nil
 }
@@ -325,14 +327,14 @@ func (r *run) newRerunner(text string) *rerunner {
 	return &rerunner{x: r.x, id: r.id, req: req, st: st}
 }
 
-// runWhole implements predicate.Rerun.Run.
+// runWhole computes the live query's complete result on v. It implements predicate.Rerun.Run.
 func (a *rerunner) runWhole(ctx context.Context, v *store.View, visit func([]value.Value) error) (
 	[]result.Column, error,
 ) {
 	return a.run(ctx, v, nil, visit)
 }
 
-// runPart implements predicate.Incremental.Run.
+// runPart recomputes one part of the live query's result. It implements predicate.Incremental.Run.
 func (a *rerunner) runPart(
 	ctx context.Context, v *store.View, part predicate.Part, visit func([]value.Value) error,
 ) ([]result.Column, error) {
@@ -348,7 +350,7 @@ func (a *rerunner) run(
 	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
 	r.overlay = a.overlay
 	if r.usage, _ = ctx.Value(usageKey{}).(*cost.Usage); r.usage != nil {
-		r.usage.SQL = a.st.Text // the first subscriber's text may differ from this one's
+		r.usage.SQL = a.st.Text // record the text that actually runs, maybe another subscriber's
 	}
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
@@ -374,7 +376,7 @@ func (a *rerunner) run(
 	}
 }
 
-// runOverlaid implements live.Spec.RunOverlaid.
+// runOverlaid is runPart with the rows of overlay in place of the stored ones, to resume a query.
 func (a *rerunner) runOverlaid(
 	ctx context.Context, v *store.View, overlay *writeset.Set, part predicate.Part,
 	visit func([]value.Value) error,
@@ -389,7 +391,7 @@ func (x *Executor) viewChange(v *ddl.View) live.EndReason {
 	return live.ViewChange(v, x.Reader.Catalog.Snapshot().View(v.Namespace, v.Name))
 }
 
-// closeIfViewsChanged is closeIfStale for the views that a subscription reads.
+// closeIfViewsChanged ends a new subscription if a view has changed since its query was compiled.
 func (x *Executor) closeIfViewsChanged(s *live.Subscription, views []*ddl.View) {
 	for _, v := range views {
 		if why := x.viewChange(v); why != "" {

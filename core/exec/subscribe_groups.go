@@ -26,7 +26,7 @@ func (r *run) resolveGroupTable(spec *live.Spec, s *reading.State) (err error) {
 		return fault.New(fault.LiveUnsupportedQuery,
 			"this program does not support live queries on system tables; query them with SELECT")
 	}
-	q := spec.Query // the subscriber's own copy
+	q := spec.Query // not shared with other subscribers, so it may be modified
 	if system.Table(q.Table.Name) == system.GroupMembers {
 		q.Table = groupwatch.Members
 		spec.User, err = r.openMembers(s, q.Equal[0].Value.Str())
@@ -107,7 +107,7 @@ func (s *suppliedRows) SystemRows(ctx context.Context, _ system.Table) ([][]valu
 // membership is on the group's shard, and there may be no node that has both.
 func (r *run) liveEnv(s *reading.State) *result.Env {
 	env := r.env(s)
-	env.Usage = nil // a compiled query outlives the statement
+	env.Usage = nil // the compiled query outlives the statement, so must not keep its counters
 	if r.inboxGroup == nil || *r.inboxGroup == "" || env.Reads == nil {
 		return env
 	}
@@ -119,9 +119,8 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	return env
 }
 
-// inboxPart implements result.Replica for one group's part of a live query on
-// ns.groups.t. It opens the group's shard whenever the query engine asks for the
-// user's.
+// inboxPart implements result.Replica for one group's part of a live query on ns.groups.t. It opens
+// the group's shard whenever the query engine asks for the user's.
 type inboxPart struct {
 	*reading.State
 	ofUser, ofGroup ident.ShardID
