@@ -23,8 +23,8 @@ func (r *run) seesTemporary() bool {
 	return r.req.Hosted != nil && r.req.Hosted.Temporary && r.stepOf == nil
 }
 
-// class returns the class of the statement. A change of a temporary table's definition counts as a
-// write, since the catalogue stays as it is.
+// class returns the statement's class, such as read or write. DDL on a temporary table counts as a
+// write, not as a schema change, since the catalogue stays as it is.
 func (r *run) class() dialect.Class {
 	if r.seesTemporary() && r.x.infoOf(r.st).Temporary != nil {
 		return dialect.Write
@@ -32,7 +32,7 @@ func (r *run) class() dialect.Class {
 	return r.st.Kind.Info().Class
 }
 
-// TemporaryTables returns the session's temporary tables to the function in Row.Temporary.
+// TemporaryTables returns the session's temporary tables, for DDL in core/statement/schema.
 func (c *runner) TemporaryTables() *temporary.Tables { return c.session.Temporary() }
 
 // changeTemporary creates, alters or drops temporary tables.
@@ -78,7 +78,8 @@ func (r *run) writeTemporary(ctx context.Context, s *reading.State, planned *res
 	if err := r.locks.KeepRanges(ctx, s); err != nil {
 		return nil, err
 	}
-	if err := r.memory.Resize(returnedSize(planned)); err != nil { // the tables pay for the rows
+	// Reserve memory only for RETURNING: the temporary tables account for the rows that they store.
+	if err := r.memory.Resize(returnedSize(planned)); err != nil {
 		return nil, err
 	}
 	if err := r.session.Temporary().Write(planned.Writes, r.session.Tx != nil); err != nil {

@@ -30,7 +30,8 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	if err != nil {
 		return err
 	}
-	if r.placedFor != 0 { // the shard may have left since
+	// The statement was sent here for a shard, which may have moved to another node since.
+	if r.placedFor != 0 {
 		if err := r.x.Reader.HasShard(r.placedFor); err != nil {
 			reads.Release()
 			return err
@@ -138,7 +139,7 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 		return err
 	}
 	seqs, err := r.x.Commits.Commit(ctx, tx.Reads.View, tx.Transaction, r.commitRequest(r.number))
-	wait.End() // now, so that a slow client does not hold the locks
+	wait.End() // release the locks before replying, or a slow client would hold them
 	if tx.Claims.End(mayBeCommitted(err)); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// warnOfUndo adds a warning to the report of a labelled write that an undo can't take back.
+// warnOfUndo adds a warning to report if UNDO CHANGES may be unable to revert a labelled write.
 func (r *run) warnOfUndo(report *labels.UndoReport, writes *writeset.Set, o *row.Origin) {
 	if o == nil || o.Label == "" || o.Kind == row.ByUndo {
 		return
@@ -41,15 +41,16 @@ func (r *run) warnOfUndo(report *labels.UndoReport, writes *writeset.Set, o *row
 	}
 }
 
-// countForUndo adds a successful statement to the size of its label. A rollback leaves it counted.
+// countForUndo adds a successful statement's size to the total for its label, the name by which
+// UNDO CHANGES selects writes. A rollback does not subtract it.
 func (r *run) countForUndo(report labels.UndoReport) {
 	if r.req.Label != "" && !r.req.DryRun && report.Rows > 0 {
 		r.x.labelSizes.add(labels.Prefix(r.id.User(), r.req.Label), report)
 	}
 }
 
-// labelSizes sums the undo estimates of the labels that this node has written most recently, by
-// labels.Prefix. They serve only a warning, so they are not worth a stored write per statement.
+// labelSizes estimates, for the labels of recent writes on this node, how much UNDO CHANGES would
+// have to revert. The totals serve only a warning, so they are not stored. Keys are labels.Prefix.
 type labelSizes struct {
 	mu     sync.Mutex
 	totals *simplelru.LRU[string, labels.UndoReport]
@@ -57,7 +58,7 @@ type labelSizes struct {
 
 func newLabelSizes() *labelSizes {
 	const maxLabels = 10_000
-	totals, _ := simplelru.NewLRU[string, labels.UndoReport](maxLabels, nil) // the size is valid
+	totals, _ := simplelru.NewLRU[string, labels.UndoReport](maxLabels, nil) // needs only size > 0
 	return &labelSizes{totals: totals}
 }
 
@@ -96,7 +97,8 @@ func (r *run) isTooLargeToUndo(report *labels.UndoReport) bool {
 	return needed > memory.Allowance && needed > r.memory.Limit()/reserveShare*(reserveShare-1)
 }
 
-// undo runs UNDO CHANGES. It replaces the usual advice for a large write, which is to split it.
+// undo runs UNDO CHANGES. If that is too large, it replaces the error's usual advice to split the
+// write, which an undo can't follow.
 func (r *run) undo(ctx context.Context, emit Sink) error {
 	answered := false
 	err := r.write(ctx, func(res *Result) error {

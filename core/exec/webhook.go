@@ -46,12 +46,12 @@ func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remot
 	}
 }
 
-// callForWebhook is callProcedure for an event. The procedure gets its definer's rights, as when a
-// dba calls it. Like a visitor, the sender has no rows that a plain table name could mean.
+// callForWebhook runs a webhook's procedure with its definer's rights, as when a dba calls it. The
+// event's sender is not a user, so it has no rows of its own in per-user tables.
 func (r *run) callForWebhook(ctx context.Context, emit Sink, call *webhook.Call) error {
 	defer func(id session.Identity) { r.id = id }(r.id)
 	r.id = session.Identity{Caller: principal.Visitor, Role: ident.RoleDBA}
-	r.forwardable = false // the call reads the shards of other nodes instead
+	r.forwardable = false // stay on this node, and read other nodes' shards remotely
 	args := []argument{{Value: call.Body}}
 	res, err := r.callStandalone(ctx, procedure.Key(call.Namespace, call.Name), args)
 	if call.Duplicate = errors.Is(err, errDuplicateEvent); call.Duplicate {

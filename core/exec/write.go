@@ -25,7 +25,8 @@ const maxReplans = 8
 // These outcomes of tryWrite and tryCall ask for another attempt. Both guarantee that the attempt
 // has written nothing, and neither reaches a client.
 var (
-	// errReplan means that another writer or a lock was in the way, or that an assumption was wrong.
+	// errReplan means that another writer or a lock was in the way, or that the plan relied on an
+	// unchecked assumption about the stored rows, which the shard found to be wrong.
 	errReplan = errors.New("exec: the write must be planned again")
 	// errSchemaChanged means that a schema change got ahead of the attempt. It does not count
 	// against maxReplans, because the statement has not lost a race against another writer.
@@ -66,7 +67,8 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	return emit(res)
 }
 
-// checkBindable returns an error unless the statement's rows can be bound to its session.
+// checkBindable returns an error unless the statement may use the bind option, which deletes the
+// inserted rows when the client's WebSocket session ends.
 func (r *run) checkBindable() error {
 	switch {
 	case r.req.Session == nil:
@@ -113,7 +115,9 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if err != nil {
 			return nil, err
 		}
-		if waited && r.req.Beside != nil { // the caller's extra writes are outdated, so it must retry
+		// Beside holds extra writes that the caller computed before the wait. They may be outdated
+		// now, and only the caller can compute them again.
+		if waited && r.req.Beside != nil {
 			return nil, fault.New(fault.TransactionConflict,
 				"the statement conflicted with a concurrent write; run it again")
 		}
@@ -195,7 +199,8 @@ func (r *run) tryWrite(
 		r.session.Bound.ChargeTo(r.session.Retained(r.id))
 		st.Before = r.session.Bound.Bind
 	}
-	st.Stores = r.req.Depth == commit.AliasDepth // erasing a user also rewrites the authors of files
+	// Erasing a user replaces them as the author of files, a column that only the server may write.
+	st.Stores = r.req.Depth == commit.AliasDepth
 	if r.req.Beside != nil {
 		st.Stores, st.Beside = true, *r.req.Beside
 	}
@@ -244,7 +249,7 @@ func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
 	}
 	for w := range writes.All() {
 		changed = changed || r.x.tableChange(w.Table) != "" ||
-			w.Keys != nil && w.Table.Former != 0 // keys in a rewritten table; see command.Reference
+			w.Keys != nil && w.Table.Former != 0 // a foreign key check raced with a table rewrite
 	}
 	if changed {
 		return errSchemaChanged
@@ -252,7 +257,7 @@ func (r *run) outdatedOutcome(ctx context.Context, writes *writeset.Set) error {
 	return errReplan
 }
 
-// keepInserted saves a completed write's counts, and its id for a later LAST_INSERT_ID().
+// keepInserted saves a completed write's row counts, and any generated id for LAST_INSERT_ID().
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
 	if r.setsInsertID() {
@@ -260,8 +265,7 @@ func (r *run) keepInserted(planned *result.Result) {
 	}
 }
 
-// setsInsertID reports whether the statement is an INSERT after which another statement could call
-// LAST_INSERT_ID().
+// setsInsertID reports whether this is an INSERT whose id a later LAST_INSERT_ID() could read.
 func (r *run) setsInsertID() bool {
 	return r.st.Kind == dialect.Insert &&
 		(r.req.Session != nil || r.req.Progress != nil || len(r.rest()) > 0)
@@ -290,7 +294,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	return res
 }
 
-// replyFromEarlier returns the result of an earlier copy of the request.
+// replyFromEarlier answers a retried request with the result that its first commit recorded.
 func (r *run) replyFromEarlier(first *commit.Earlier) (*Result, error) {
 	a, err := first.Answer()
 	if err != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// guessState tracks whether a write may be planned without a barrier, on rows that may be outdated.
-// A write that reads rows gets one such attempt, whose result counts only if it commits; see
-// docs/adr/0117-waiting-only-where-needed.md.
+// guessState tracks whether a write may "guess": plan on this replica's possibly outdated rows,
+// without first catching up with the leader (a barrier). A write gets one such attempt, whose
+// result counts only if it commits; see docs/adr/0117-waiting-only-where-needed.md.
 type guessState uint8
 
 const (
 	noGuess guessState = iota
 	mayGuess
-	guessing // the current attempt has read rows without a barrier
+	guessing // the current attempt has read rows that may be outdated
 	guessFailed
 )
 
@@ -27,10 +27,11 @@ func (r *run) initialGuess() guessState {
 	return noGuess
 }
 
-// acceptGuess reports whether a plan that has skipped a barrier may be proposed.
+// acceptGuess reports whether a write that was planned on possibly outdated rows may be proposed.
 func (r *run) acceptGuess(s *reading.State, planned *result.Result) bool {
 	switch {
-	case planned.Writes == nil || planned.Writes.Len() == 0: // no commit would check the result
+	// Without writes there is no commit, which is what would detect that the rows were outdated.
+	case planned.Writes == nil || planned.Writes.Len() == 0:
 		return false
 	case r.x.infoOf(r.st).inserts && !planned.Resolves:
 		return true
@@ -41,8 +42,8 @@ func (r *run) acceptGuess(s *reading.State, planned *result.Result) bool {
 	return true
 }
 
-// mayComeFromOldRows reports whether a refusal may be due to outdated rows, so that a plan on
-// current rows could succeed. A conflict is not: it is returned only after a wait for a lock.
+// mayComeFromOldRows reports whether err may be due to planning on outdated rows, so that a retry
+// on current ones could succeed. That excludes conflicts, which follow a wait for a lock.
 func mayComeFromOldRows(err error) bool {
 	switch fault.CodeOf(err) {
 	case fault.FileNotFound, fault.InUse:

@@ -11,8 +11,7 @@ import (
 // bytes). See docs/format/shard.md.
 const keyIndex = "x"
 
-// appliedIndex reads the last Raft index that a shard has applied. found is false
-// if the shard has never applied a Raft entry.
+// appliedIndex reads the last Raft index that a shard has applied. found is false if there is none.
 func appliedIndex(v *store.View, p store.Partition) (index uint64, found bool, err error) {
 	val, found, err := v.Get(p, []byte(keyIndex))
 	if err != nil || !found {

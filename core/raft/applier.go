@@ -15,19 +15,19 @@ import (
 // the store. The apply.Machine therefore needs no locking, and groups share batches.
 type applier struct {
 	applyRequests chan *applyRequest
-	stalled       chan struct{} // closed when the node has failed
+	stalled       chan struct{} // closed after an unrecoverable error, when applying stops
 	wg            sync.WaitGroup
 
 	// Only the applier's goroutine uses these fields.
 	open         *openBatch
-	batchEntries []appliedEntry // the entries in the open batch
+	batchEntries []appliedEntry // the entries applied to the uncommitted store batch
 }
 
 // applyRequest is work for the applier: a group's committed entries, or a function.
 type applyRequest struct {
 	g       *group
 	entries []committedEntry
-	do      func() error // if set, runs instead of entries, after the open batch is committed
+	do      func() error // if set, runs in place of entries, once earlier writes are committed
 	done    chan struct{}
 	err     error
 }
@@ -44,7 +44,7 @@ type openBatch struct {
 	index map[*group]uint64 // Raft index of each group's last entry in the batch
 }
 
-// appliedEntry is an entry in the open batch, with the outcomes of its commands.
+// appliedEntry is a Raft entry in the uncommitted store batch, with the outcomes of its commands.
 type appliedEntry struct {
 	g    *group
 	e    *entry
@@ -141,12 +141,11 @@ func (r *Log) applyAll(list []*applyRequest) error {
 // applyBytes is the size above which the applier commits a batch and begins another.
 const applyBytes = 4 << 20
 
-// applyEntry adds an entry to the open batch, unless its ticket shows that it is a
-// duplicate. Some commands get a batch of their own (command.Command.Alone): a trim
-// or an erasure scans the store, which does not show the open batch, and the view
-// taken at a mark must be the same on all replicas.
+// applyEntry adds an entry to the uncommitted store batch, unless the shard has already applied a
+// copy. Some commands get their own batch (command.Command.Alone): those that scan the store would
+// miss uncommitted writes, and a view saved for Digest must be the same on all replicas.
 func (r *Log) applyEntry(g *group, e committedEntry) error {
-	// Check every command, because release 0.1 may put an erasure after others in an entry.
+	// Check all commands: release 0.1 may put one that needs its own batch later in an entry.
 	alone := slices.ContainsFunc(e.commands, (*command.Command).Alone)
 	if r.open != nil && (alone || r.open.batch.Bytes() > applyBytes) {
 		if err := r.commitBatch(); err != nil {

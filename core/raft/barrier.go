@@ -91,9 +91,9 @@ func (p pendingBarrier) wait(ctx context.Context, began time.Time) error {
 	}
 }
 
-// usesLeases reports whether this node may hold and grant read leases. That
-// requires the cluster's command version to have reached release 0.4. Until then, a
-// node could be downgraded to a release that ignores the promises in lease.go.
+// usesLeases reports whether this node may hold and grant read leases. That requires the cluster's
+// command version to have reached release 0.4. Until then, a node could be downgraded to a release
+// that votes in elections while a lease forbids it.
 func (r *Log) usesLeases() bool {
 	return !r.opts.NoReadLeases && r.machine.CommandVersion() >= command.Release04
 }
@@ -141,9 +141,8 @@ func (r *barrierQueue) recordSuccess(began time.Time) {
 	}
 }
 
-// Fresh implements replica.Log: it reports whether a successful barrier began
-// within age. If the latest is older than half of age, Fresh starts another in the
-// background, so that a frequent reader keeps getting true.
+// Fresh reports whether a successful Barrier on s began within age. If the latest is older than
+// half of age, it starts another in the background, so that a frequent reader keeps getting true.
 func (r *Log) Fresh(s ident.ShardID, age time.Duration) bool {
 	if !r.Holds(s) {
 		return false
@@ -210,7 +209,7 @@ type readStart struct {
 // write that the group acknowledged before the call, or fails after Options.Timeout.
 func (g *group) readIndex() error {
 	deadline := time.Now().Add(g.r.opts.Timeout)
-	late := make(chan struct{}, 1) // signalled when an earlier request succeeds
+	late := make(chan struct{}, 1) // signalled when a request from an earlier iteration succeeds
 	for {
 		changed, id := g.leaderChanged(), g.replica.Load()
 		began := readStart{time.Now(), g.leases.beginRound()}
@@ -267,8 +266,7 @@ func (g *group) askReadIndex() (*dragonboat.RequestState, error) {
 	return g.r.host.ReadIndex(raftShard(g.shard), readIndexTimeout)
 }
 
-// awaitLate keeps waiting for a ReadIndex request that is being repeated, and
-// signals succeeded if it completes after all.
+// awaitLate signals succeeded if a ReadIndex request that was given up on completes after all.
 func (g *group) awaitLate(rs *dragonboat.RequestState, began readStart, succeeded chan<- struct{}) {
 	select {
 	case res := <-rs.AppliedC():

@@ -11,13 +11,12 @@ import (
 // This file covers non-voting replicas, and those whose responses can't be sent. It counts
 // checks instead of time, so that a pause of this process is not mistaken for silence.
 const (
-	contactCheckTicks = 5 // interval between checks, in units of Options.RTT
-	probeAfterChecks  = 3 // silent checks after which a ReadIndex round probes the leader
-	lostAfterChecks   = 5 // silent checks after which Log.Leader reports no leader
+	contactCheckTicks = 5 // interval between checks for contact with the leader, in Options.RTT
+	probeAfterChecks  = 3 // checks without contact after which a ReadIndex round probes the leader
+	lostAfterChecks   = 5 // checks without contact after which Log.Leader reports no leader
 )
 
-// noteResponses resets the count of silent checks for each group in which this node
-// has just sent a response to the leader.
+// noteResponses records contact with the leader for each group that has a response in sent.
 func (r *Log) noteResponses(sent []raftpb.Message) {
 	for i := range sent {
 		if m := &sent[i]; m.Type == raftpb.HeartbeatResp || m.Type == raftpb.ReplicateResp {
@@ -35,7 +34,9 @@ func (r *Log) checkContacts() {
 		quiet := follows && g.held.Load() && g.silentChecks.Add(1) >= probeAfterChecks
 		g.leaderMu.Unlock()
 		if quiet {
-			g.joinNextRound() // a leader with pending reads sends no heartbeats to replicas without a vote
+			// The leader may be alive: while it has pending reads, it sends no heartbeats to
+			// non-voting replicas. Probe it with a ReadIndex round.
+			g.joinNextRound()
 		}
 	}
 }

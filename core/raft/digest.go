@@ -21,11 +21,11 @@ import (
 
 const keysPerCancelCheck = 1024
 
-// DigestOf hashes the rows that v has in the named partitions, or, without names,
-// in all tables of the shard whose partition is part. It covers each row's key,
-// seq, deletion flag and payload. A cold row's payload is its position in a
-// segment, which is the same on all replicas; the manifest has the segment's
-// checksum. Replicas that have applied the same entries have the same digest.
+// DigestOf hashes the rows that v has in the named partitions, or, without names, in all tables of
+// the shard whose partition is part. It covers each row's key, seq, deletion flag and payload. For
+// a row that was moved to a segment file, the payload is its position there, which is the same on
+// all replicas; the manifest has the file's checksum. Replicas that have applied the same entries
+// have the same digest.
 func DigestOf(
 	ctx context.Context, db *store.DB, v *store.View, part store.Partition, names ...keyspace.Name,
 ) (d replica.Digest, err error) {
@@ -44,7 +44,7 @@ func DigestOf(
 			continue
 		}
 		buf = appendBytes(buf[:0], []byte(name))
-		h.Write(buf) // never fails
+		h.Write(buf)
 		it := v.Scan(p.Unguarded(), store.Range{Lo: lo, Hi: hi})
 		for err == nil && it.Next() {
 			if buf, err = digestRow(buf[:0], it.Key(), it.Value()); err == nil {
@@ -80,9 +80,9 @@ func digestRow(dst, key, value []byte) ([]byte, error) {
 	return appendBytes(append(dst, byte(rec.Codec), state), rec.Payload), nil
 }
 
-// Mark appends a mark to a shard's log and returns its id. When a replica applies
-// the mark, it saves a view for Digest, so that all replicas are compared at the
-// same position. Mark fails while the cluster's command version predates marks.
+// Mark appends a marker entry to a shard's log and returns its id. When a replica applies it, it
+// saves a view for Digest, so that all replicas are compared at the same log position. Mark fails
+// until the whole cluster runs a release that supports such entries.
 func (r *Log) Mark(ctx context.Context, s ident.ShardID) (id uint64, err error) {
 	id = rand.Uint64()
 	out, err := r.Propose(ctx, &command.Command{
@@ -91,10 +91,9 @@ func (r *Log) Mark(ctx context.Context, s ident.ShardID) (id uint64, err error) 
 	return id, cmp.Or(err, out.Err)
 }
 
-// Digest returns the digest of this node's replica of a shard as of a mark; see
-// DigestOf. It waits up to wait for the replica to apply the mark. A mark can be
-// used once, within a minute after it was applied. A replica that skipped the mark
-// by installing a snapshot has no view for it.
+// Digest returns the hash (DigestOf) of this node's replica of a shard as of the log entry that
+// Mark has added. It waits up to wait for that entry to be applied. A mark can be used once, within
+// a minute after it was applied, and not on a replica that skipped it by installing a snapshot.
 func (r *Log) Digest(
 	ctx context.Context, s ident.ShardID, mark uint64, wait time.Duration, names ...keyspace.Name,
 ) (replica.Digest, error) {

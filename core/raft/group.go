@@ -23,19 +23,19 @@ type group struct {
 	heldMu  sync.Mutex    // serializes the start of a replica with replicaStopped
 	durable atomic.Pointer[replicaLog]
 	founded atomic.Bool // this process created the group; the log may not list its members yet
-	// gapFor is the Recovery.Count of the latest recovery for which this process
-	// has recorded a gap in the seqs; see awaitsGap.
+	// gapFor is the Recovery.Count of the latest recovery for which this process has made the shard
+	// skip the seqs (commit numbers) that the lost replicas may have assigned.
 	gapFor atomic.Uint32
-	// skippedLost is set once skipLostSeqs has recorded its gap.
+	// skippedLost is set once the shard has skipped the seqs that a restore from disk has lost.
 	skippedLost atomic.Bool
 
-	// State of the proposer; see proposeLoop.
+	// State of proposeLoop, which packs queued commands into Raft entries.
 	queue         chan *proposal
 	inflightSlots chan struct{} // a token for each entry in flight
 	session       *client.Session
-	number        uint64 // of the last ticket; only proposeLoop uses it
+	number        uint64 // sequence number of the last entry proposed; only proposeLoop uses it
 	mu            sync.Mutex
-	inflight      map[uint64]*inflightEntry // by ticket number; guarded by mu
+	inflight      map[uint64]*inflightEntry // proposed but unapplied, by number; guarded by mu
 
 	barriers barrierQueue
 	leases   leases
@@ -70,10 +70,10 @@ func newGroup(r *Log, s ident.ShardID) (*group, error) {
 // raftShard returns dragonboat's id for a shard. Its ids start at 1.
 func raftShard(s ident.ShardID) uint64 { return uint64(s) + 1 }
 
-// group returns the group of a shard, or nil if there is no such shard. It adds the
-// groups of shards that a split has created.
+// group returns a shard's group, or nil for an unknown shard. It adds missing groups after a split.
 func (r *Log) group(s ident.ShardID) *group {
-	if n := len(r.allGroups()); n > 0 && int(s) >= n && s <= r.db.LastShard() { // n is 0 during Open
+	// n is 0 only while Open runs, which adds the initial groups itself.
+	if n := len(r.allGroups()); n > 0 && int(s) >= n && s <= r.db.LastShard() {
 		if err := r.addGroups(s); err != nil {
 			r.opts.Logger.Error("failed to add a shard", "shard", s, "error", err)
 		}
@@ -109,8 +109,8 @@ func (r *Log) addGroups(last ident.ShardID) error {
 	}
 }
 
-// Holds implements replica.Log. Call it after taking a view: true then means that
-// the view does not show a partly installed snapshot.
+// Holds reports whether this node has a readable replica of s. Call it after taking a view: true
+// then means that the view does not show a partly installed snapshot.
 func (r *Log) Holds(s ident.ShardID) bool {
 	g := r.group(s)
 	return g != nil && g.held.Load()

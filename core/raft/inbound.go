@@ -27,7 +27,8 @@ func (f inboundFilter) Create(
 	c config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler,
 ) raftio.ITransport {
 	t := f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
-		if batch.DeploymentId == c.GetDeploymentID() { // dragonboat drops other clusters' batches
+		// Skip the filter for a batch from another cluster, which dragonboat drops by itself.
+		if batch.DeploymentId == c.GetDeploymentID() {
 			f.deliver(batch, messages)
 		} else {
 			messages(batch)
@@ -62,7 +63,7 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 		return
 	}
 	if messages(batch); len(effects.acks) > 0 {
-		// These come from several nodes, so the batch has no source address.
+		// These delayed acknowledgements are from several nodes, so set no source address.
 		messages(raftpb.MessageBatch{
 			DeploymentId: batch.DeploymentId, BinVer: batch.BinVer, Requests: effects.acks,
 		})
@@ -87,10 +88,9 @@ func (f inboundFilter) halted() bool {
 	return f.r.lostEntries.Load() || f.r.opts.Rejected() != nil
 }
 
-// drops reports whether to drop a message. It also fails the node if its log has
-// lost entries. A heartbeat commits only entries that its receiver has
-// acknowledged, and those were durable first. So a commit index past the end of the
-// log proves a loss, on which dragonboat would panic.
+// drops reports whether to drop a message. It also fails the node if its log has lost entries. A
+// heartbeat commits only entries that its receiver has acknowledged, and those were durable first.
+// So a commit index past the end of the log proves a loss, on which dragonboat would panic.
 func (f inboundFilter) drops(m *raftpb.Message) bool {
 	if f.isBlocked(m.ShardID, m.From, m.To) {
 		return true
@@ -101,7 +101,7 @@ func (f inboundFilter) drops(m *raftpb.Message) bool {
 	g := f.r.group(ident.ShardID(m.ShardID - 1))
 	log := g.durable.Load()
 	if log == nil || log.replica != m.To {
-		return true // the replica is still starting
+		return true // the replica is still starting, so its log can't be checked yet
 	}
 	_, last := log.GetRange()
 	if m.Commit > last && !f.r.lostEntries.Swap(true) {

@@ -41,7 +41,8 @@ func (g *group) install(from io.Reader, stop <-chan struct{}) error {
 	}
 	if err != nil && !errors.Is(err, statemachine.ErrSnapshotStopped) {
 		g.r.fail(err)
-		<-stop // or dragonboat would apply the entries after the snapshot, and panic
+		// Wait for the replica to stop, or dragonboat would apply the following entries, and panic.
+		<-stop
 		err = statemachine.ErrSnapshotStopped
 	}
 	return err

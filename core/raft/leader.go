@@ -19,14 +19,13 @@ type leadership struct {
 	installPending bool         // a call of Options.OnInstalled is due
 	leaderChange   replica.News // notified when a leader is elected
 
-	silentChecks atomic.Int32 // checks since the last contact with the leader; see contact.go
+	silentChecks atomic.Int32 // periodic checks since the last contact with the leader
 }
 
-// leaderChanged returns a channel that is closed when the group next elects a
-// leader, even if that is the same node again.
+// leaderChanged returns a channel that the next election closes, even if the same node wins.
 func (g *group) leaderChanged() <-chan struct{} { return g.leaderChange.Wait() }
 
-// Leader implements replica.Log.
+// Leader returns a shard's leader and Raft term. The node is 0 if no leader is known.
 func (r *Log) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 	g := r.group(s)
 	if g == nil || g.replica.Load() == 0 { // without a replica, the recorded leader is stale
@@ -40,8 +39,7 @@ func (r *Log) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 	return g.leader, g.term
 }
 
-// listener receives dragonboat's leader events for a Log. They all come from one
-// goroutine, so its methods must not block.
+// listener receives dragonboat's leader events, all on one goroutine, so it must not block.
 type listener Log
 
 func (l *listener) LeaderUpdated(info raftio.LeaderInfo) {

@@ -36,7 +36,7 @@ import (
 // Durations of leases, in units of Options.RTT.
 const (
 	leaseTicks   = 5
-	promiseTicks = 6 // below electionRTT, so that a promise does not delay an ordinary election
+	promiseTicks = 6 // how long a node refuses to vote; below electionRTT, to delay no election
 	// demandTicks is how long a replica wants a lease after two barriers in quick succession.
 	demandTicks = 50
 	// pauseTicks is how long leases stay off for a leader transfer or a membership change.
@@ -51,8 +51,7 @@ type instant = time.Duration
 // leaseClock returns the monotonic time, and how far the wall clock has moved ahead of it.
 type leaseClock func() (now instant, skew time.Duration)
 
-// newLeaseClock returns a clock with a random origin, so that a stamp from before a restart is not
-// mistaken for a recent one.
+// newLeaseClock returns a clock with a random origin, so times from before a restart look invalid.
 func newLeaseClock() leaseClock {
 	start, origin := time.Now(), 1<<60+rand.N[instant](1<<62)
 	return func() (instant, time.Duration) {
@@ -67,19 +66,18 @@ func newLeaseClock() leaseClock {
 type leases struct {
 	tick  time.Duration
 	clock leaseClock
-	// enabled reports whether the node may hold and grant leases. Even if not, it
-	// keeps its promises not to vote.
+	// enabled reports whether leases may be held and granted. Promises not to vote hold anyway.
 	enabled func() bool
 
 	mu          sync.Mutex
 	replica     uint64
 	restarted   instant       // end of the no-vote promise that is assumed after a restart
 	promised    instant       // end of the latest promise not to vote
-	pausedUntil instant       // no leases are requested or granted before this
+	pausedUntil instant       // no leases are requested or granted before this time
 	lastRead    instant       // time of the last barrier
-	wantedUntil instant       // end of the demand for leases; see demandTicks
-	skew        time.Duration // wall clock's lead at the last reading of the clock
-	awakeSince  instant       // last resume from a suspend; earlier stamps are invalid
+	wantedUntil instant       // leases are requested until then, because of recent reads
+	skew        time.Duration // wall time minus monotonic time; a jump reveals a suspend
+	awakeSince  instant       // last resume from a suspend; earlier timestamps are invalid
 	visible     uint64        // Raft index of the last command that readers see
 	termLeases
 }
@@ -94,15 +92,15 @@ type termLeases struct {
 	// never reach the state machine.
 	settled uint64
 
-	echo       instant // on a follower, the leader's stamp to send back; 0 for none
+	echo       instant // on a follower, the heartbeat timestamp to send back; 0 for none
 	grantIndex uint64  // index that a follower must apply before it uses its lease
 
 	leader *leaderLeases // nil unless the replica has led in this term
 }
 
-// nowLocked reads the clock. The monotonic clock stops while a machine is suspended,
-// but the wall clock does not, so a jump of the wall clock ends this replica's
-// lease. Promises, and leases granted to others, merely last longer, which is safe.
+// nowLocked reads the clock. The monotonic clock stops while a machine is suspended, but the wall
+// clock does not, so a jump of the wall clock ends this replica's lease. Promises not to vote, and
+// leases granted to others, merely last longer, which is safe.
 func (l *leases) nowLocked() instant {
 	now, skew := l.clock()
 	if skew-l.skew > l.tick/4 {
@@ -112,7 +110,7 @@ func (l *leases) nowLocked() instant {
 	return now
 }
 
-// isRecentLocked reports whether a stamp is from this node's clock, and can still support a lease.
+// isRecentLocked reports whether a timestamp from this node's clock can still support a lease.
 func (l *leases) isRecentLocked(stamp, now instant) bool {
 	return stamp > l.awakeSince && stamp <= now && now-stamp < 2*leaseTicks*l.tick
 }
@@ -201,14 +199,17 @@ func (l *leases) pause() time.Duration {
 
 func (l *leases) pauseLocked(now instant) time.Duration {
 	if l.leader == nil {
-		return max(l.restarted-now, 0) // the leader decides when the other promises end
+		// A follower waits only for the promise not to vote that it assumed at its restart. Its
+		// other promises end when the leader stops renewing them.
+		return max(l.restarted-now, 0)
 	}
 	l.pausedUntil = now + pauseTicks*l.tick
-	return max(l.promised+l.tick-now, 0) // the followers got the last stamp a little later
+	// Add a tick, because the followers' promises not to vote began later than the leader's.
+	return max(l.promised+l.tick-now, 0)
 }
 
-// retire prepares for a shutdown. It returns how long it takes until the group can do without this
-// replica: a follower's lease would hold up writes, and a leader's an election.
+// retire stops the use of leases before a shutdown, and returns how long to wait for them to end.
+// Otherwise a stopped follower's lease would delay writes, and a stopped leader's the election.
 func (l *leases) retire() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -230,7 +231,8 @@ func (l *leases) send(m *raftpb.Message) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	preVote := m.Type == raftpb.RequestPreVote || m.Type == raftpb.RequestPreVoteResp
-	if m.From == l.replica && m.Term > l.term && !preVote { // a pre-vote names a future term
+	// A new term resets the lease state. Pre-votes don't count: their term has not begun yet.
+	if m.From == l.replica && m.Term > l.term && !preVote {
 		l.termLeases = termLeases{term: m.Term}
 	}
 	current := m.From == l.replica && m.Term == l.term
@@ -261,7 +263,7 @@ func (l *leases) answerHeartbeatLocked(m *raftpb.Message) {
 
 // leaseEffects collects the follow-up work that leases.receive leaves to its caller.
 type leaseEffects struct {
-	acks       []raftpb.Message // acknowledgements that were held back; pass them to dragonboat
+	acks       []raftpb.Message // delayed acknowledgements that dragonboat may now receive
 	needsRound bool             // a ReadIndex round has to run before the leader can use leases
 }
 
@@ -281,7 +283,8 @@ func (l *leases) receive(m *raftpb.Message, effects *leaseEffects) bool {
 		if m.Term == l.term && l.leader != nil {
 			l.receiveAsLeaderLocked(m, note, effects)
 		}
-	case raftpb.LeaderTransfer: // safe to drop, because the sender repeats the request
+	// Drop a transfer request while promises not to vote would block it. Its sender repeats it.
+	case raftpb.LeaderTransfer:
 		return l.leader == nil || l.pauseLocked(l.nowLocked()) == 0
 	}
 	return true
@@ -289,7 +292,7 @@ func (l *leases) receive(m *raftpb.Message, effects *leaseEffects) bool {
 
 func (l *leases) receiveAsFollowerLocked(m *raftpb.Message, note leaseNote) {
 	if m.Term > l.term {
-		l.heldUntil = 0 // the lease has expired already, unless the clocks are faulty
+		l.heldUntil = 0 // a new term ends the lease, even if a faulty clock has not expired it
 	}
 	if m.Term != l.term {
 		return

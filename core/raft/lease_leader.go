@@ -10,7 +10,7 @@ import (
 // leaderLeases is the lease state that only a leader has, for one term; see lease.go.
 type leaderLeases struct {
 	followers map[uint64]*followerLease // by replica, with or without a vote
-	// voters are the voting replicas when the log had been applied up to at least votersAt.
+	// voters are the voting replicas, as of log index votersAt or later.
 	voters   []uint64
 	votersAt uint64
 	changeAt uint64 // index of the last membership change that was sent
@@ -19,7 +19,7 @@ type leaderLeases struct {
 
 type followerLease struct {
 	beatAt   instant // when the follower was last sent a heartbeat
-	stamp    instant // latest of the leader's stamps that the follower has echoed
+	stamp    instant // latest heartbeat timestamp that the follower has sent back
 	acked    uint64  // highest index that the follower has acknowledged
 	released uint64  // the part of acked that has been passed on to dragonboat
 
@@ -29,8 +29,8 @@ type followerLease struct {
 	leaseEnd   instant
 	grantIndex uint64
 
-	// Another follower has acknowledged the index owed, and this one has lacked it
-	// since owedSince. If that lasts over a tick, it gets no lease until barredUntil.
+	// owed is a log index that another follower has acknowledged, and that this one has lacked
+	// since owedSince. If that lasts over a tick, this follower gets no lease until barredUntil.
 	owed        uint64
 	owedSince   instant
 	barredUntil instant
@@ -73,7 +73,7 @@ func (l *leases) sendAsLeaderLocked(m *raftpb.Message) {
 	}
 }
 
-// stampLocked adds a stamp to a heartbeat, and a lease if the follower has asked for one.
+// stampLocked adds the leader's time to a heartbeat, and a lease if the follower has asked for one.
 func (l *leases) stampLocked(m *raftpb.Message) {
 	now, f := l.nowLocked(), l.leader.follower(m.To)
 	if f.beatAt = now; !l.inUseLocked(now) {
@@ -83,12 +83,14 @@ func (l *leases) stampLocked(m *raftpb.Message) {
 	note := leaseNote{tick: l.tick, stamp: now}
 	if f.ask != 0 {
 		if now < l.heldUntil && now >= f.barredUntil && l.isRecentLocked(f.askedAt, now) {
-			// The follower asked before askedAt, so its lease ends before the leader's.
+			// The follower counts its lease from when it sent the request, which was before
+			// askedAt, so that lease ends before the leader's.
 			f.leaseEnd = max(f.leaseEnd, l.heldUntil+l.tick/2)
-			f.grantIndex = max(l.leader.released, l.visible) // a sole voter releases nothing
+			// Include visible, because a sole voter commits without acknowledgements to release.
+			f.grantIndex = max(l.leader.released, l.visible)
 			note.ask, note.grant, note.index = f.ask, l.heldUntil-f.askedAt, f.grantIndex
 		}
-		f.ask = 0 // a silent follower must get no further lease
+		f.ask = 0 // one grant per request, so that an unreachable follower's lease expires
 	}
 	note.attach(m)
 }
@@ -115,7 +117,8 @@ func (l *leases) receiveAsLeaderLocked(m *raftpb.Message, note leaseNote, effect
 	}
 	limit := l.commitLimitLocked(now)
 	if isAck {
-		m.LogIndex = min(m.LogIndex, limit) // safe: the follower also has all earlier entries
+		// Acknowledge only what the leases allow to commit. The follower has those entries too.
+		m.LogIndex = min(m.LogIndex, limit)
 		ll.release(f, m.LogIndex)
 	}
 	for id, other := range ll.followers {
@@ -133,8 +136,8 @@ func (ll *leaderLeases) release(f *followerLease, index uint64) {
 	f.released, ll.released = max(f.released, index), max(ll.released, index)
 }
 
-// renewLocked extends the leader's lease from the latest stamp that a majority has echoed. A
-// sole voter gets no lease, because it commits without any message that could be held back.
+// renewLocked extends the leader's lease from the latest heartbeat time that a majority has sent
+// back. A sole voter gets no lease, because it commits without any message that could be delayed.
 func (l *leases) renewLocked() {
 	ll := l.leader
 	if !ll.knowsVoters() || len(ll.voters) < 2 || !slices.Contains(ll.voters, l.replica) {

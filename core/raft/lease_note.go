@@ -7,12 +7,11 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// leaseNote is the lease data attached to a heartbeat or its response; see
-// lease.go. Its encoding is in docs/format/raft.md.
+// leaseNote is the read lease data in a heartbeat or its response; see docs/format/raft.md.
 type leaseNote struct {
 	tick  time.Duration // the sender's Options.RTT
-	stamp instant       // by the leader's clock; 0 for none
-	ask   instant       // a request for a lease, by the follower's clock; 0 for none
+	stamp instant       // when the leader sent the heartbeat, by its clock; 0 for none
+	ask   instant       // when the follower asked for a lease, by its clock; 0 for none
 	// In a heartbeat that grants a lease, grant is its duration, counted from ask,
 	// and index is the entry that the follower must apply before using it.
 	grant time.Duration

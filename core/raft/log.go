@@ -102,13 +102,13 @@ type Log struct {
 	db          *store.DB
 	machine     *apply.Machine
 	clock       *clock.Clock
-	run         uint64 // identifies this start of the node in tickets; see nextRun
+	run         uint64 // grows with each start of the node, to keep the ids of entries unique
 	node        store.Partition
 	host        *dragonboat.NodeHost
 	groups      atomic.Pointer[[]*group] // by shard
 	coordinator *replica.Coordinator
 
-	audience *replica.Audience // notified by the applier
+	audience *replica.Audience // notifies waiters and live queries of applied batches
 	applier
 	wake   chan struct{} // wakes leaderLoop to call Options.OnLeader and OnInstalled
 	marks  marks
@@ -127,7 +127,7 @@ type Log struct {
 	closeErr       error
 	failed         atomic.Pointer[fault.Error]
 
-	lostEntries atomic.Bool // acknowledged entries are missing; see inboundFilter.drops
+	lostEntries atomic.Bool // the Raft log lacks entries that this node has acknowledged
 	standIn     standIn
 }
 
@@ -176,13 +176,13 @@ func Open(
 	r.wg.Go(r.leaderLoop)
 	r.startCompacting()
 	if err := r.startGroups(ctx); err != nil {
-		_ = r.Close() // report the first error
+		_ = r.Close() // the error from startGroups matters more
 		return nil, err
 	}
 	return r, nil
 }
 
-// keyRun is the key, in the node's partition, of the last start's run number (8 bytes).
+// keyRun is the store key of Log.run (8 bytes), a number that grows with each start of the node.
 const keyRun = "run"
 
 // nextRun sets r.run to a number above that of every earlier start, and stores it durably.
@@ -224,7 +224,7 @@ func (r *Log) openHost() error {
 	c.NodeHostDir, c.RaftEventListener = dir, (*listener)(r)
 	c.Expert.TransportFactory = inboundFilter{c.Expert.TransportFactory, r}
 	if r.host, err = newCheckedHost(c); errors.Is(err, wal.ErrDamaged) {
-		return err // it names the file
+		return err // the error already names the damaged file
 	} else if err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "open the Raft log in %s", dir)
 	}
@@ -275,16 +275,15 @@ func (r *Log) Node() ident.NodeID { return r.opts.Node }
 // run its recovery: the caller must call its Run or Recover method.
 func (r *Log) Coordinator() *replica.Coordinator { return r.coordinator }
 
-// Await implements replica.Log.
+// Await blocks until this node has applied shard s up to seq.
 func (r *Log) Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error {
 	return r.audience.Await(ctx, r.machine, s, seq, r.closing)
 }
 
-// Changes implements replica.Log.
+// Changes returns a counter that grows whenever rows of shard s change on this node.
 func (r *Log) Changes(s ident.ShardID) uint64 { return r.audience.Changes(s) }
 
-// goUnlessClosed runs f in a goroutine that Close waits for. If the Log is closing,
-// it returns false without running f.
+// goUnlessClosed runs f in a goroutine that Close waits for, or returns false if Close has begun.
 func (r *Log) goUnlessClosed(f func()) bool {
 	r.closeMu.RLock()
 	defer r.closeMu.RUnlock()
@@ -299,7 +298,7 @@ func (r *Log) goUnlessClosed(f func()) bool {
 // apply or fail with NO_QUORUM. If the node has failed, Close returns the cause.
 func (r *Log) Close() error {
 	r.once.Do(func() {
-		close(r.refusing) // unblocks enqueue, which holds closeMu
+		close(r.refusing) // first, because a blocked enqueue holds closeMu, which is needed below
 		r.closeMu.Lock()
 		r.closed = true
 		r.closeMu.Unlock()

@@ -45,7 +45,8 @@ func (r raftLogger) Infof(format string, args ...any) {
 }
 
 func (r raftLogger) Warningf(format string, args ...any) {
-	if r == "raft" { // each step of each election, and each retry that finds no leader
+	// The "raft" logger warns of routine events, such as each step of an election, so demote them.
+	if r == "raft" {
 		r.Infof(format, args...)
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Limits on the views saved at marks, each of which keeps deleted data on disk.
+// Limits on the store views that are saved for Log.Digest. Each keeps deleted data on disk.
 const (
 	markLifetime = time.Minute
 	maxMarkViews = 16 // beyond this, the oldest view is released
@@ -22,7 +22,7 @@ type markKey struct {
 	id    uint64
 }
 
-// marks holds the views that the applier has saved for Log.Digest; see Log.Mark.
+// marks holds a store view for each applied Log.Mark entry, until Log.Digest hashes it.
 type marks struct {
 	added replica.News // notified when a view is added
 
@@ -37,7 +37,7 @@ type markView struct {
 	end  *time.Timer
 }
 
-// add saves the view of a mark, and takes ownership of it.
+// add saves the store view taken at a Log.Mark entry, and takes ownership of it.
 func (m *marks) add(key markKey, v *store.View) {
 	m.mu.Lock()
 	if m.closed {
@@ -74,7 +74,7 @@ func (m *marks) remove(key markKey) *store.View {
 	return nil
 }
 
-// take waits for a mark to be applied, and returns its view for the caller to release.
+// take waits until a Log.Mark entry is applied, and returns its view for the caller to release.
 func (m *marks) take(ctx context.Context, key markKey) (*store.View, error) {
 	for {
 		next := m.added.Wait()

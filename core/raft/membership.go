@@ -80,8 +80,7 @@ func (r *Log) AddReplica(ctx context.Context, s ident.ShardID, n ident.NodeID, a
 	return r.add(ctx, s, n, addr, true)
 }
 
-// AddNonVoting is like AddReplica, but the new member has no vote, so that it can
-// catch up before the group depends on it.
+// AddNonVoting is like AddReplica, but gives no vote, so the member can catch up before it counts.
 func (r *Log) AddNonVoting(ctx context.Context, s ident.ShardID, n ident.NodeID, addr string) (
 	replica.ReplicaID, error,
 ) {

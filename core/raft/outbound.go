@@ -12,8 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// outboundFilter runs outgoing messages through the lease protocol, and drops
-// redundant acknowledgements.
+// outboundFilter adds the lease protocol to outgoing messages and drops duplicate acknowledgements.
 type outboundFilter struct {
 	raftio.ITransport
 	r *Log
@@ -78,8 +77,8 @@ func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 		return nil
 	}
 	err := c.IConnection.SendMessageBatch(batch)
-	// A successful write proves no contact if the socket is silent: it accepts
-	// writes for seconds before it is closed.
+	// Count the write as contact with the leader only if the peer's heartbeats still arrive: a dead
+	// socket accepts writes for seconds before it is closed.
 	if s, ok := c.IConnection.(stream); err == nil && (!ok || !s.c.socket.Silent()) {
 		c.r.noteResponses(batch.Requests)
 	}
@@ -108,7 +107,7 @@ func keepMessages(list []raftpb.Message, keep func(*raftpb.Message) bool) []raft
 type lastAck struct {
 	mu          sync.Mutex
 	term, index uint64
-	sent        time.Time // zero once a repetition was dropped
+	sent        time.Time // when the acknowledgement was sent; zero once a duplicate was dropped
 }
 
 // repeats reports whether m is the first repetition of a recent acknowledgement. Later ones are

@@ -25,7 +25,7 @@ type proposal struct {
 	err   error
 }
 
-// States of a proposal. The proposer and a caller that gives up race to leave waiting.
+// States of a proposal. proposeLoop and a caller that gives up race to change it from waiting.
 const (
 	waiting   int32 = iota
 	taken           // packed into an entry, so it may commit
@@ -198,13 +198,13 @@ func (g *group) pack(first *proposal) (c *inflightEntry, next *proposal) {
 	return c, next
 }
 
-// maxTicketSpread bounds the difference between the ticket numbers of entries in
-// flight. A shard detects duplicates among twice as many numbers.
+// maxTicketSpread bounds the difference between the sequence numbers of this node's unapplied
+// entries. A shard remembers twice as many numbers, to detect an entry that was proposed twice.
 const maxTicketSpread = 512
 
-// register gives an entry its ticket, encodes it and adds it to g.inflight. It
-// first waits for any entry in flight that is maxTicketSpread numbers older, which
-// could otherwise drop out of the shard's window for detecting duplicates.
+// register gives an entry its ticket (a unique id), encodes it and adds it to g.inflight. It first
+// waits for any entry in flight that is maxTicketSpread numbers older, which could otherwise drop
+// out of the shard's window for detecting duplicates.
 func (g *group) register(c *inflightEntry, size int) {
 	g.number++
 	c.entry.Ticket = apply.Ticket{Node: g.r.opts.Node, Run: g.r.run, Number: g.number}
@@ -298,7 +298,8 @@ func (c *inflightEntry) proposeUntilApplied() {
 			return
 		default:
 		}
-		if time.Since(began) < wait { // a refusal or a new leader, not a timeout: don't back off
+		// An attempt that ended early was refused or saw a new leader. Only timeouts back off.
+		if time.Since(began) < wait {
 			timeouts = 0
 		} else {
 			timeouts++

@@ -39,12 +39,13 @@ func (g *group) awaitsGap() bool {
 	return rec.Node == g.r.opts.Node && g.gapFor.Load() != uint32(rec.Count)
 }
 
-// skipLostSeqs records a gap in the seqs before this node's first command after a
-// restore from disk snapshots, since readers may have cursors from the lost period.
-// Each node does so; further gaps are harmless.
+// skipLostSeqs makes the shard skip the seqs (commit numbers) that it may have assigned after the
+// disk snapshot from which it was restored, since readers may have cursors with them. Each node
+// does so before its first command; skipping more than once is harmless.
 func (g *group) skipLostSeqs(ctx context.Context) error {
 	gap := &command.Command{Shard: g.shard, Clock: g.r.clock.Now(), Gap: true}
-	if gap.Version() <= g.r.machine.CommandVersion() { // an older cluster can't apply gaps
+	// A cluster that still has older releases can't apply the command, so it skips no seqs.
+	if gap.Version() <= g.r.machine.CommandVersion() {
 		if out, err := g.r.propose(ctx, gap); err != nil || out.Err != nil {
 			return cmp.Or(err, out.Err)
 		}
@@ -92,14 +93,13 @@ func (g *group) readLogEnd(state *replica.ReplicaState) error {
 	return err
 }
 
-// Recover makes this node the only member of a shard that is being recovered on it. After an
-// error, call it again.
+// Recover makes this node the only member of a shard that it is recovering. Retry it on an error.
 func (r *Log) Recover(ctx context.Context, s ident.ShardID) error {
 	g, rec := r.group(s), r.opts.Recovery(s)
 	if g == nil || rec.Node != r.opts.Node {
 		return replica.NotHere(s)
 	}
-	// After a crash, the node must know of the recovery before it hears from a lost node.
+	// Make the recovery's record durable, so that lost nodes stay blocked even after a crash.
 	if err := r.db.Sync(); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ type recoveryTransport struct {
 	standIn standIn
 }
 
-// redialAfter is how long a recovery uses an unreachable placeholder before it dials again.
+// redialAfter is how long a recovery drops the messages to an unreachable node before it redials.
 const redialAfter = 5 * time.Second
 
 // GetConnection succeeds during a recovery even if the node is unreachable, because
@@ -198,8 +198,7 @@ func (c recoveryConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return c.IConnection.SendMessageBatch(batch)
 }
 
-// unreachable is a placeholder connection. It drops all messages, and after until
-// returns err, so that dragonboat dials again.
+// unreachable is a connection that drops messages, and fails with err after until to cause a dial.
 type unreachable struct {
 	err   error
 	until time.Time

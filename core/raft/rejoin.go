@@ -15,10 +15,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// dragonboat can't take a vote away from a replica. So the leader removes the
-// replica, and adds the node again without a vote. The node then rejoins: it
-// replaces its log, but keeps its data. Emptying the system shard instead would
-// show the node a past placement while the log is replayed.
+// dragonboat can't take a vote away from a replica. So the leader removes the replica, and adds the
+// node again without a vote. The node then rejoins: it replaces its log, but keeps its data.
+// Emptying the system shard instead would show the node a past placement while the log is replayed.
 //
 // dragonboat refuses a new replica whose state machine has applied anything. Until
 // the new log has an entry, the state machine therefore reports that it is empty,
@@ -30,7 +29,7 @@ const keyRejoining = "rejoining"
 
 type rejoinState struct {
 	running  atomic.Bool   // a goroutine is replacing the replica
-	recorded atomic.Bool   // the store has keyRejoining
+	recorded atomic.Bool   // the store has keyRejoining, the record of an unfinished replacement
 	skipUpTo atomic.Uint64 // last index that the previous replica applied
 }
 
@@ -94,9 +93,9 @@ func (g *group) startRejoined(id replica.ReplicaID) error {
 	return g.r.start(g.shard, id, nil, true)
 }
 
-// rejoinSoon runs Rejoin in the background, unless it is running. It serves the
-// system shard, where a node learns of its new replica only from the leader's
-// messages to that replica. After a failure, the next such message tries again.
+// rejoinSoon runs Rejoin in the background, unless it is running. It serves the system shard, where
+// a node learns of its new replica only from the leader's messages to that replica. After a
+// failure, the next such message tries again.
 func (g *group) rejoinSoon(id uint64) {
 	if !g.rejoin.running.CompareAndSwap(false, true) {
 		return
@@ -122,7 +121,7 @@ func (g *group) rejoiningAs(v *store.View) (replica.ReplicaID, error) {
 	return replica.ReplicaID(binary.BigEndian.Uint64(val)), nil
 }
 
-// resumeRejoins finishes the rejoins that a crash has interrupted, and returns their shards.
+// resumeRejoins finishes the calls of Rejoin that a crash interrupted, and returns their shards.
 func (r *Log) resumeRejoins() (map[ident.ShardID]bool, error) {
 	v := r.db.View()
 	defer v.Release()
@@ -152,8 +151,8 @@ func (r *Log) resumeRejoins() (map[ident.ShardID]bool, error) {
 	return started, nil
 }
 
-// openRejoined returns the applied index to report to dragonboat: 0 while the
-// replica is rejoining, and otherwise applied.
+// openRejoined returns the applied index to report to dragonboat. That is 0 while a new replica
+// takes over the shard's data (Rejoin), since dragonboat requires a new replica to be empty.
 func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
 	id, err := g.rejoiningAs(v)
 	if g.rejoin.recorded.Store(id != 0); id == 0 {
@@ -164,9 +163,8 @@ func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
 	return 0, nil
 }
 
-// unapplied returns list without the entries that the previous replica applied
-// before a rejoin. It also removes keyRejoining: the new log now has entries, so a
-// restart can report the real applied index.
+// unapplied returns list without the entries that the node's previous replica applied before
+// Rejoin. It also deletes keyRejoining, since a restart can now report the real applied index.
 func (g *group) unapplied(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	if g.rejoin.recorded.Swap(false) {
 		if err := g.r.clearFlag(shardKey(keyRejoining, g.shard)); err != nil {

@@ -22,12 +22,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// Erased data must also leave the files of the Raft log. dragonboat's Pebble
-// recycles old write-ahead logs instead of deleting them, so old entries can stay
-// on disk indefinitely. During Renew, we therefore delete such files. The only hook
-// for that is the global variable vfs.Default.
+// Erased data must also leave the files of the Raft log. dragonboat's Pebble recycles old
+// write-ahead logs instead of deleting them, so old entries can stay on disk indefinitely. During
+// Renew, we therefore delete such files. The only hook for that is the global variable vfs.Default.
 
-// renewing counts the running calls of Renew. While it is above 0, no file is recycled.
+// renewing counts the running calls of Renew. While above 0, old log files are deleted, not reused.
 var renewing atomic.Int32
 
 type renewedFiles struct{ vfs.FS }
@@ -42,7 +41,8 @@ func (f renewedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 	return f.Create(name)
 }
 
-// renewFiles installs renewedFiles and markedFiles for every dragonboat started afterwards.
+// renewFiles wraps the file system of every dragonboat started afterwards, so that Renew can delete
+// old write-ahead logs, and so that their synced lengths are recorded.
 var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{markedFiles{vfs.Default}} })
 
 // Reached returns, for each shard on this node, an applied Raft index that is past
@@ -163,8 +163,8 @@ func (r *Log) tryCutTo(ctx context.Context, g *group, index uint64) error {
 			return ctx.Err()
 		}
 	}
-	// dragonboat shows the truncation before it records it, which it does before
-	// the replica's next step. The no-op forces that step.
+	// dragonboat reports a truncation at once, but writes it to disk only before the replica's next
+	// step. Force that step with a no-op, so that the compaction finds the truncation.
 	if err := r.proposeNoop(ctx, g); err != nil {
 		return err
 	}

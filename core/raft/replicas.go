@@ -62,11 +62,12 @@ func (r *Log) startGroups(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case left:
-			err = r.dropShardData(s) // a crash may have interrupted StopGroup
+			err = r.dropShardData(s) // the node left the group, but may have crashed before this
 		default:
 			err = r.startNew(s, members)
 		}
-		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) { // removed before keyLeft existed
+		// ErrReplicaRemoved means that the node left the group under a release without keyLeft.
+		if err != nil && !errors.Is(err, dragonboat.ErrReplicaRemoved) {
 			return err
 		}
 	}
@@ -118,9 +119,8 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if f := r.failed.Load(); f != nil {
 		return f
 	}
-	// A node that lags may try to start a replica that it has already removed.
-	// dragonboat refuses, but has recorded the replica again by then, and would
-	// list it at every later start.
+	// A node that lags may try to start a replica that it has already removed. dragonboat refuses,
+	// but has recorded the replica again by then, and would list it at every later start.
 	if errors.Is(err, dragonboat.ErrReplicaRemoved) {
 		if err := r.host.RemoveData(raftShard(s), uint64(id)); err != nil {
 			return fault.Wrap(fault.Internal, err, "forget the removed replica of shard %d", s)
@@ -129,7 +129,8 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "start the replica of shard %d", s)
 	}
-	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // fails if removed meanwhile
+	// This fails only if the replica was removed meanwhile, and then no log is needed.
+	if log, err := r.host.GetLogReader(raftShard(s)); err == nil {
 		g.durable.Store(&replicaLog{log, uint64(id)})
 	}
 	g.heldMu.Lock()
@@ -168,13 +169,12 @@ func groupConfig(s ident.ShardID, id replica.ReplicaID, nonVoting bool) config.C
 		ReplicaID: uint64(id), ShardID: raftShard(s), IsNonVoting: nonVoting,
 		CheckQuorum: true, PreVote: true, ElectionRTT: electionRTT, HeartbeatRTT: heartbeatRTT,
 		MaxInMemLogSize: maxUnappliedBytes, WaitReady: true,
-		DisableAutoCompactions: true, // see compact.go
+		DisableAutoCompactions: true, // they can panic, so group.compact requests them instead
 	}
 }
 
-// startNew starts this node's replica of a new group. If the shard has data from a
-// standalone server, that becomes the group's initial state. This node must then be
-// the only member; the others are added later.
+// startNew starts this node's replica of a new group. Data from a standalone server becomes the
+// group's initial state; this node must then be the only member, and others are added later.
 func (r *Log) startNew(s ident.ShardID, members Members) error {
 	g := r.group(s)
 	if g == nil || members[r.opts.Node] == "" {
@@ -201,11 +201,12 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 	return r.start(s, replica.FirstReplica(r.opts.Node), members, false)
 }
 
-// Prefixes of keys in the node's partition, with empty values. See docs/format/shard.md.
+// Prefixes of flags in the node's own store partition. A shard id follows, and for keyNonVoting
+// also a replica id. See docs/format/shard.md.
 const (
-	keyInherited = "inherited" // + shard: it has data that predates its log; see finishInherited
-	keyNonVoting = "nonvoting" // + shard, replica: the replica was started without a vote
-	keyLeft      = "left"      // + shard: the node has left the group, and must not found it again
+	keyInherited = "inherited" // the shard has data that predates its Raft log
+	keyNonVoting = "nonvoting" // the replica was started without a vote
+	keyLeft      = "left"      // the node has left the shard's group, and must not found it again
 )
 
 func shardKey(key string, s ident.ShardID) []byte {

@@ -179,7 +179,7 @@ func (g *group) hasVote() (votes bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
-	state, atSnapshot := log.NodeState() // state is as of the replica's start
+	state, atSnapshot := log.NodeState() // state.Commit is the commit index at the replica's start
 	if info := g.info(); info.ConfigChangeIndex > state.Commit {
 		return info.Replicas[id] != "", nil
 	}
@@ -205,8 +205,7 @@ func (g *group) hasVote() (votes bool, err error) {
 	return votes, nil
 }
 
-// hasIntents reports whether any of the shards has an intent, that is, an
-// unresolved part of a cross-shard transaction.
+// hasIntents reports whether any of the shards has an unresolved part of a cross-shard transaction.
 func (r *Log) hasIntents(shards []ident.ShardID) (bool, error) {
 	v := r.db.View()
 	defer v.Release()

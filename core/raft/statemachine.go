@@ -76,9 +76,8 @@ func (m stateMachine) Update(all []statemachine.Entry) ([]statemachine.Entry, er
 	return all, nil
 }
 
-// stall blocks Update after the node has failed, so that dragonboat does not count
-// the entries as applied. Returning once the Log closes is harmless, because a
-// failed node takes no more snapshots.
+// stall blocks Update after the node has failed, so that dragonboat does not count the entries as
+// applied. It may return when the Log closes, because a failed node takes no more snapshots.
 func (m stateMachine) stall(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	<-m.g.r.closing
 	return list, nil
@@ -125,12 +124,11 @@ func (m stateMachine) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) e
 
 // RecoverFromSnapshot replaces the shard's data with a snapshot.
 //
-// It fails only if the replica was stopped, and then delays its return to avoid a
-// race in dragonboat. A worker first checks that the replica is running, and then
-// that no snapshot is being installed. If we returned between the two checks, it
-// would apply the entries after the snapshot, and panic on the missing ones. A
-// worker that is delayed for longer still panics. We can't wait for the workers
-// instead: only dragonboat's Close does that, and it also waits for this call.
+// It fails only if the replica was stopped, and then delays its return to avoid a race in
+// dragonboat. A worker first checks that the replica is running, and then that no snapshot is being
+// installed. If we returned between the two checks, it would apply the entries after the snapshot,
+// and panic on the missing ones. A worker that is delayed for longer still panics. We can't wait
+// for the workers instead: only dragonboat's Close does that, and it also waits for this call.
 func (m stateMachine) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
 	err := m.g.install(r, stop)
 	if err != nil {

@@ -28,20 +28,18 @@ import (
 const (
 	wireMagic  = "KALAMRFT\x01" // starts a connection; the last byte is the version
 	wireHeader = 5              // size of a frame's header: kind and length
-	// maxWireFrame is the largest frame that a node accepts. dragonboat's batches
-	// have up to 64 MiB plus one message.
+	// maxWireFrame is the largest frame accepted. A batch has up to 64 MiB plus one message.
 	maxWireFrame = 256 << 20
 	// bufferBytes is the size up to which a frame buffer is reused. Senders also
 	// wait while more than this is unwritten.
 	bufferBytes = 1 << 20
-	// writePiece is how many bytes are written under one deadline, so that a large
-	// frame does not time out on a slow link.
+	// writePiece is the bytes written per deadline, so that large frames survive a slow link.
 	writePiece = 64 << 10
 )
 
 // Kinds of frames.
 const (
-	wireMessages = 1 // raftpb.MessageBatch
+	wireMessages = 1 // the payload is a raftpb.MessageBatch
 	wireChunk    = 2 // raftpb.Chunk, a piece of a snapshot
 	// These frames have no payload, and occur only on connections with heartbeats.
 	wireHeartbeat = 3
@@ -52,11 +50,11 @@ const (
 	handshakeTimeout = 3 * time.Second
 	// stallTimeout bounds a write to a receiver that sends heartbeats but does not read.
 	stallTimeout = 5 * time.Minute
-	acceptPause  = 100 * time.Millisecond // after Accept fails, as when out of sockets
+	acceptPause  = 100 * time.Millisecond // pause after a failed Accept, as when out of sockets
 )
 
 type wireFactory struct {
-	life context.Context // carries the network to use; see nodenet.From
+	life context.Context // holds the network to use, which tests replace; see nodenet.From
 	tls  TLS
 	log  *slog.Logger
 }
@@ -148,7 +146,7 @@ func (t *transport) serve(c *nodenet.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
-		_ = c.Close() // the transport is closed
+		_ = c.Close() // the transport has closed, so refuse the connection
 		return
 	}
 	t.open[c] = struct{}{}
@@ -158,7 +156,7 @@ func (t *transport) serve(c *nodenet.Conn) {
 		known := t.open != nil
 		delete(t.open, c)
 		t.mu.Unlock()
-		_ = c.Close() // it only received, so an error here loses nothing
+		_ = c.Close() // nothing is lost on an error: Raft messages only arrive on c
 		if known && !errors.Is(err, io.EOF) {
 			t.log.Debug("a connection from another node was closed",
 				"from", c.RemoteAddr(), "error", err)

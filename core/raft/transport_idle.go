@@ -12,8 +12,8 @@ import (
 // and sent as one batch. Other messages may overtake them, which Raft allows.
 
 const (
-	holdsPerTick = 20   // a message is held for Options.RTT / holdsPerTick
-	maxHeld      = 4096 // most messages held; further ones are sent at once
+	holdsPerTick = 20   // idle heartbeats are delayed by Options.RTT / holdsPerTick, to batch them
+	maxHeld      = 4096 // most heartbeats delayed per connection; further ones are sent at once
 )
 
 // canWait reports whether m is a heartbeat or its response, and serves neither a read nor a lease.
@@ -22,7 +22,7 @@ func canWait(m *raftpb.Message) bool {
 		m.Hint == 0 && m.HintHigh == 0 && len(m.Entries) == 0
 }
 
-// hold queues a batch for sendHeld if all of its messages can wait, and reports whether it did.
+// hold delays a batch that has only idle heartbeats, for sendHeld, and reports whether it did.
 func (c *connection) hold(batch raftpb.MessageBatch) bool {
 	for i := range batch.Requests {
 		if !canWait(&batch.Requests[i]) {
@@ -45,7 +45,7 @@ func (c *connection) hold(batch raftpb.MessageBatch) bool {
 	return true
 }
 
-// sendHeld sends held messages after a delay, until the connection ends.
+// sendHeld sends the idle heartbeats that hold has queued, in one batch after each delay.
 func (c *connection) sendHeld(delay time.Duration) {
 	var batch raftpb.MessageBatch
 	for {

@@ -69,9 +69,9 @@ type stream struct {
 	c      *connection
 }
 
-// SendMessageBatch may return before the batch is written, if it is held or another
-// stream is writing. A later call then returns any write error. That is safe
-// because Raft resends unacknowledged messages.
+// SendMessageBatch may return before the batch is written, if it has only idle heartbeats or
+// another stream is writing. A later call then returns any write error. That is safe because Raft
+// resends unacknowledged messages.
 func (s stream) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if s.c.hold(batch) {
 		return nil
@@ -99,7 +99,7 @@ func (t *transport) GetSnapshotConnection(
 	if err != nil {
 		return nil, err
 	}
-	// A new connection restarts the snapshot, which only helps if the node is
+	// Giving up on a silent connection restarts the snapshot, which only helps if the node is
 	// reachable. So tolerate silence while the connection for messages is down too.
 	c.start(func() bool { return !t.isConnected(target) }, func(error) {})
 	return snapshotConnection{c}, nil
@@ -137,12 +137,11 @@ func (t *transport) dial(ctx context.Context, target string) (*connection, error
 	return c, nil
 }
 
-// connection sends frames to one node. Concurrent senders append to a buffer, and
-// one of them writes it for all; see send.
+// connection sends frames to one node. Concurrent senders share a buffer, which one of them writes.
 type connection struct {
 	net.Conn
 	socket     *nodenet.Conn // the TCP connection under TLS
-	heartbeats bool          // both ends have agreed on heartbeatProtocol
+	heartbeats bool          // both ends have agreed to send keep-alive frames
 	timeout    time.Duration // for one write, or for the receiver to finish a snapshot
 	ended      chan struct{} // closed when the reading goroutine has ended
 	goroutines sync.WaitGroup
@@ -153,9 +152,9 @@ type connection struct {
 	written sync.Cond           // broadcast after each write
 	out     []byte              // frames that wait to be written
 	spare   []byte              // an empty buffer that replaces out during a write
-	held    raftpb.MessageBatch // heartbeats that wait for sendHeld
-	holding chan struct{}       // has a token when held is no longer empty
-	writing bool                // a sender is writing out
+	held    raftpb.MessageBatch // idle Raft heartbeats, delayed to be sent as one batch
+	holding chan struct{}       // wakes sendHeld when the first heartbeat is delayed
+	writing bool                // a sender is writing the buffered frames to the socket
 	err     error               // the first read or write error
 }
 

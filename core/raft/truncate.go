@@ -66,7 +66,7 @@ func (g *group) cutLog() {
 			OverrideCompactionOverhead: true, CompactionOverhead: entries / 2,
 		}, g.r.opts.Timeout)
 		if err != nil {
-			return // the next applied entry tries again
+			return // the truncation is requested again when the next entry is applied
 		}
 		select {
 		case result := <-rs.AppliedC():
@@ -97,12 +97,11 @@ func (g *group) beginCut(ctx context.Context) error {
 // snapshot began. If those were truncated, it would need another snapshot, and
 // might never catch up with a busy shard. So automatic truncation is postponed.
 const (
-	keepLogTicks = 100 // delay after a snapshot, in Options.RTT, on top of its duration
+	keepLogTicks = 100 // ticks without truncation after a snapshot is sent, plus its duration
 	keepLogLimit = 16  // multiple of Options.SnapshotBytes that forces a truncation
 )
 
-// keepLog postpones automatic truncation while a snapshot is being sent, and for
-// some time after the caller has called sent.
+// keepLog postpones automatic truncation during a snapshot transfer, until some time after sent.
 func (g *group) keepLog() (sent func()) {
 	began := time.Now()
 	g.sending.Add(1)

@@ -22,11 +22,10 @@ type Audience struct {
 	news    News
 	counts  []changeCount   // by shard
 	changed shardChanges    // row changes collected for the next Tell
-	cuts    []ident.ShardID // shards that a split has taken owners from, for the next Tell
+	cuts    []ident.ShardID // shards that have lost rows to a split, for the next Tell
 }
 
-// NewAudience returns an Audience for the log of db. It passes the changes of each
-// batch to publish, which must not block.
+// NewAudience returns an Audience that passes row changes to publish, which must not block.
 func NewAudience(
 	db *store.DB, publish func(ident.ShardID, clock.Seq, []live.Change),
 ) *Audience {
@@ -65,8 +64,7 @@ func (n *News) Tell() {
 // Changes implements Log.Changes.
 func (a *Audience) Changes(s ident.ShardID) uint64 { return a.counts[s].load(a.db, s) }
 
-// Await implements Log.Await for a log that applies commands with m. It returns
-// ErrClosing if closing is closed first.
+// Await waits until m has applied shard s up to seq. It returns ErrClosing once closing is closed.
 func (a *Audience) Await(
 	ctx context.Context, m *apply.Machine, s ident.ShardID, seq clock.Seq, closing <-chan struct{},
 ) error {
@@ -124,15 +122,15 @@ func (s *shardChanges) reset() {
 	clear(s.at)
 }
 
-// Hear collects the changes of the batch's commands, in order. Call it before the batch is
-// committed, or Changes lags behind the views until Tell.
+// Hear collects the row changes of a batch's commands, in order, for Tell to publish. Call it
+// before the batch is committed, or readers could see rows that Changes has not counted yet.
 func (a *Audience) Hear(cs []*command.Command, outs []apply.Outcome) {
 	a.announce(cs, outs)
 	a.collect(cs, outs)
 }
 
-// announce is the half of Hear that must precede the commit; see changeCount. It
-// may run concurrently with an earlier batch's Tell.
+// announce warns each shard's change counter of a batch that is about to be committed, so that
+// caches can't miss it. It may run concurrently with an earlier batch's Tell.
 func (a *Audience) announce(cs []*command.Command, outs []apply.Outcome) {
 	for i := range outs {
 		if len(outs[i].Changes) > 0 {
@@ -143,7 +141,8 @@ func (a *Audience) announce(cs []*command.Command, outs []apply.Outcome) {
 
 func (a *Audience) collect(cs []*command.Command, outs []apply.Outcome) {
 	for i, out := range outs {
-		if out.Cut { // a split's cut is alone in its batch
+		// A split has moved rows out of the shard. Such a command is the only one in its batch.
+		if out.Cut {
 			a.cuts = append(a.cuts, cs[i].Shard)
 		}
 		if len(out.Changes) > 0 {
@@ -159,9 +158,8 @@ func (a *Audience) Replaced(s ident.ShardID) {
 	a.news.Tell()
 }
 
-// Tell wakes the callers of Await, and publishes the collected changes by shard.
-// Call it once the batch is visible. A shard that a split has taken owners from is
-// first published with seq 0 and no changes.
+// Tell wakes the callers of Await, and publishes the collected changes by shard. Call it once the
+// batch is visible. A shard that lost rows to a split is first published with seq 0 and no changes.
 func (a *Audience) Tell() {
 	defer a.changed.reset()
 	a.news.Tell()

@@ -13,11 +13,10 @@ import (
 
 // changeCount implements Log.Changes for one shard.
 //
-// The store makes a batch visible before the log can count it. In between, a
-// request could find a row in a view, and then miss it in a cache that the count
-// validates. Counting before the commit would be wrong too: the cache would store
-// the old row under the new count. So the log announces a batch before it commits,
-// and until the batch is counted, a reader checks whether it is visible.
+// The store makes a batch visible before the log can count it. In between, a request could find a
+// row in a view, and then miss it in a cache that the count validates. Counting before the commit
+// would be wrong too: the cache would store the old row under the new count. So the log announces a
+// batch before it commits, and until the batch is counted, a reader checks whether it is visible.
 type changeCount struct {
 	count     atomic.Uint64
 	announced atomic.Int64               // seq of the last change added to a batch
@@ -35,7 +34,8 @@ func (c *changeCount) load(db *store.DB, s ident.ShardID) uint64 {
 	if part, ok := db.Partition(keyspace.Shard(s)); ok && c.checked.Load() != v {
 		applied, err := apply.AppliedSeq(v, part)
 		if err != nil {
-			return c.count.Add(1) // invalidates caches, so the caller's own read reports the error
+			// Invalidate the caches, so that the caller reads the store and gets this error.
+			return c.count.Add(1)
 		}
 		c.advance(applied)
 		c.checked.Store(v)

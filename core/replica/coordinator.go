@@ -34,12 +34,12 @@ type Coordinator struct {
 	machine *apply.Machine
 	clock   *clock.Clock
 	log     Log
-	remote  Remote // nil without other nodes
+	remote  Remote // reaches the shards of other nodes; nil if there are none
 
 	mu       sync.Mutex
-	resolved []command.Tx // fully resolved; the next Decide deletes their decision records
+	resolved []command.Tx // finished transactions, whose records the next Decide deletes
 
-	ages recordAges // only Recover uses it
+	ages recordAges // when unfinished transactions were first seen; only Recover uses it
 }
 
 // NewCoordinator returns a Coordinator that proposes its steps with log.Propose. m
@@ -53,7 +53,8 @@ func NewCoordinator(
 const (
 	// finishTimeout bounds the steps after the prepare, which ignore the caller's context.
 	finishTimeout = 5 * time.Second
-	// maxResolved bounds Coordinator.resolved. Recover deletes the records that don't fit.
+	// maxResolved bounds the finished transactions whose decision records are queued for deletion.
+	// Recover deletes the records of any others.
 	maxResolved = 1024
 )
 
@@ -69,7 +70,7 @@ func (c *Coordinator) Commit(ctx context.Context, all []*command.Command) (
 	return c.commitWith(ctx, c.log.Propose, all)
 }
 
-// CommitAnywhere is Commit for commands whose shards may be on other nodes; see UseRemote.
+// CommitAnywhere is like Commit, but also reaches shards that have no replica on this node.
 func (c *Coordinator) CommitAnywhere(ctx context.Context, all []*command.Command) (
 	[]apply.Outcome, error,
 ) {
@@ -118,7 +119,9 @@ func (c *Coordinator) commit(
 		parts[i] = command.Part{Shard: cs[i].Shard, Seq: prepared[i].Seq}
 	}
 	d, err := c.decide(finish, command.Decide{Tx: tx, Commit: true, Parts: parts})
-	if IsElsewhere(err) { // the caller would run the transaction again, on another node
+	// The decision may have been recorded, so hide the Elsewhere error, on which the caller would
+	// run the transaction again on another node.
+	if IsElsewhere(err) {
 		err = fault.New(fault.NoQuorum, "%v", err)
 	}
 	if err != nil {
@@ -140,8 +143,8 @@ func (c *Coordinator) commit(
 	return outs, nil
 }
 
-// abortedByRecovery is the outcome of a transaction that Recover aborted before its
-// coordinator could decide. It is Locked, so ProposeAll retries the commands.
+// abortedByRecovery is the outcome of a transaction that Recover aborted before its coordinator
+// could decide. It sets Locked, as a lock conflict does, so that the commands are retried.
 var abortedByRecovery = apply.Outcome{Locked: true, Err: fault.New(fault.TransactionConflict,
 	"the transaction took too long to commit and was rolled back; run it again")}
 
@@ -162,7 +165,7 @@ func (c *Coordinator) proposeEach(cs []*command.Command,
 	return outs, errs
 }
 
-// errRefused aborts a transaction because of an outcome, which Commit returns instead.
+// errRefused means that a shard rejected its part. Commit then aborts, and returns that outcome.
 var errRefused = errors.New("replica: a shard refused the transaction")
 
 // prepareResult returns no error if every shard has prepared its command. If one has
@@ -181,9 +184,8 @@ func prepareResult(prepared []apply.Outcome, errs []error) ([]apply.Outcome, err
 	return outs, errRefused
 }
 
-// abort discards the intents that may have been prepared. It records no decision,
-// because only this coordinator could have decided to commit. If it fails to reach
-// a shard, Recover later removes the intent there.
+// abort discards the writes that shards may have prepared. It records no decision, because only
+// this coordinator could decide to commit. Recover cleans up the shards that abort can't reach.
 func (c *Coordinator) abort(ctx context.Context, tx command.Tx, cs []*command.Command,
 	prepared []apply.Outcome, errs []error,
 ) {
@@ -205,7 +207,9 @@ func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Deci
 	d.Resolved = c.takeResolved()
 	for again := false; ; again = true {
 		leader, _ := c.log.Leader(ident.SystemShard)
-		relay := again || leader == 0 || !d.Commit // only Recover decides to abort
+		// On a retry, without a known leader, or for an abort (which only Recover proposes), let
+		// another node propose the decision, in case this one can't reach the leader.
+		relay := again || leader == 0 || !d.Commit
 		out, err := c.proposeDecision(ctx, &d, relay)
 		if err == nil && out.Err == nil {
 			c.clock.Observe(out.Seq)

@@ -14,23 +14,23 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// Patience is how long an intent or a decision may exist before Recover assumes
-// that its coordinator has died. It counts from when this process first saw the
-// record, because the record's seq may come from a clock that is ahead.
+// Patience is how long a two-phase commit's record (a prepared write or a decision) may exist
+// before Recover assumes that its coordinator has died. It counts from when this process first saw
+// the record, because the record's own timestamp may come from a clock that is ahead.
 const Patience = 3 * time.Second
 
-// nonLeaderFactor multiplies Patience for a decision on the nodes that don't lead its
-// first shard. They are the fallback, in case that leader can't reach the other shards.
+// nonLeaderFactor multiplies Patience on nodes that don't lead a decided transaction's first shard.
+// They finish the transaction only as a fallback, in case that leader can't reach the other shards.
 const nonLeaderFactor = 4
 
 // recordAges tracks when Recover first saw each intent and decision.
 type recordAges struct {
 	now       func() time.Time
-	firstSeen map[txRecord]time.Time // the records that the previous round saw
-	seen      map[txRecord]time.Time // the records that this round has seen so far
+	firstSeen map[txRecord]time.Time // the records that the previous call of Recover saw
+	seen      map[txRecord]time.Time // the records that the current call has seen so far
 }
 
-// txRecord identifies a transaction's intent on a shard, or its decision.
+// txRecord identifies a two-phase commit's prepared write (intent) on a shard, or its decision.
 type txRecord struct {
 	tx       command.Tx
 	shard    ident.ShardID
@@ -76,8 +76,8 @@ func (c *Coordinator) Recover(ctx context.Context) error {
 	return errors.Join(append(errs, c.recoverDecisions(ctx))...)
 }
 
-// recoverIntents resolves a shard's intents that are older than Patience. It proposes
-// to abort each transaction, which yields the existing decision if there is one.
+// recoverIntents finishes the transactions whose prepared writes on a shard are older than
+// Patience. It proposes to abort each, which yields the existing decision if there is one.
 func (c *Coordinator) recoverIntents(ctx context.Context, id ident.ShardID) error {
 	v := c.db.View()
 	list, err := c.machine.Intents(v, id)

@@ -60,21 +60,21 @@ func (m Membership) Next(n ident.NodeID) ReplicaID {
 type Recovery struct {
 	Count uint16       // number of the shard's recoveries, including this one
 	Node  ident.NodeID // the node that runs the recovery; 0 once it has finished
-	Empty bool         // the node starts a new group instead of using its replica
+	Empty bool         // the recovering node starts an empty group, discarding its replica
 }
 
 // ReplicaState describes a node's replica of a shard, for choosing the one to recover from.
 type ReplicaState struct {
 	Votes  bool         `json:"votes"`  // the replica is complete and has a vote
-	Leader ident.NodeID `json:"leader"` // 0 for none
+	Leader ident.NodeID `json:"leader"` // the leader that the replica knows; 0 for none
 	Term   uint64       `json:"term"`   // term of the last entry in the replica's log
-	Index  uint64       `json:"index"`  // index of that entry
+	Index  uint64       `json:"index"`  // index of the last entry in the replica's log
 	Seq    clock.Seq    `json:"seq"`    // last seq that the replica has applied
 }
 
 // GroupFigures are the metrics of one Raft group, as this node sees it.
 type GroupFigures struct {
-	Replica  ReplicaID // 0 when this node has none
+	Replica  ReplicaID // id of this node's replica; 0 if it has none
 	Leader   ident.NodeID
 	Term     uint64
 	Applied  uint64 // last applied Raft index
@@ -102,8 +102,7 @@ type Cut struct {
 	Removed uint64 // number of entries removed
 }
 
-// Digest summarizes a replica's rows, for comparison with other replicas. Keys
-// counts the hashed rows, including tombstones.
+// Digest is a hash of a replica's rows, to compare replicas. Keys counts them, with tombstones.
 type Digest struct {
 	Hash [sha256.Size]byte
 	Keys int64

@@ -25,9 +25,8 @@ type GroupOptions struct {
 	// RTT is the tick in which elections, heartbeats and leases are timed. A leader
 	// that is silent for 8 to 16 ticks is replaced. 0 means 100 ms.
 	RTT time.Duration
-	// Timeout bounds each of these: a command's wait to be proposed, its wait to be
-	// applied on this node, and a barrier. 0 means 5 s. A large command gets
-	// another Timeout for each 16 MiB.
+	// Timeout bounds each of these: a command's wait to be proposed, its wait to be applied on this
+	// node, and a barrier. 0 means 5 s. A large command gets another Timeout for each 16 MiB.
 	Timeout time.Duration
 	// Groups are the groups that this node founds at its first start. All founders must
 	// list the same members. Existing replicas restart whether or not they are listed.
@@ -43,15 +42,15 @@ type GroupOptions struct {
 	SnapshotEntries uint64
 	SnapshotBytes   int64
 
-	// NoReadLeases makes every barrier use ReadIndex, and grants no leases to other nodes.
+	// NoReadLeases turns off read leases, so each consistent read needs a Raft ReadIndex round.
 	NoReadLeases bool
 
-	// Alone declares that the other nodes are permanently lost. A stand-in votes for
-	// them, so this node leads every group in which it has a vote, without using the
-	// network. The node must never meet the others again. See raft.Log.Finish.
+	// Alone declares that the other nodes are permanently lost. Their votes are simulated, so this
+	// node leads every group in which it has a vote, without using the network. The node must never
+	// meet the others again. See raft.Log.Finish.
 	Alone bool
 
-	// Publish receives each batch's row changes; see Options.Publish.
+	// Publish receives each shard's row changes once they are visible. It must not block.
 	Publish func(s ident.ShardID, applied clock.Seq, changes []live.Change)
 	// Applied is called with the commands of each entry, whichever node proposed it,
 	// in log order. It runs once they are visible, before Publish, and must not block.
@@ -64,8 +63,7 @@ type GroupOptions struct {
 	// OnLost is called when a shard becomes unreadable on this node, before its
 	// data is deleted or replaced. It must not block.
 	OnLost func(s ident.ShardID)
-	// OnFailed is called once if the node can no longer apply the log, as after a
-	// store error. The process should then exit.
+	// OnFailed is called once if the node can no longer apply the log. The process should exit.
 	OnFailed func(error)
 	// OnLostEntries is called before OnFailed if the log lacks entries that it had acknowledged.
 	OnLostEntries func()
@@ -75,9 +73,8 @@ type GroupOptions struct {
 	// shard's latest recovery. Both are called for every message.
 	Lost     func(ident.NodeID) bool
 	Recovery func(ident.ShardID) Recovery
-	// Stalled, if not nil, reports whether this node's replica has long been out of
-	// contact with a leader that other nodes can reach. A barrier then fails
-	// without waiting for Timeout. It must not block.
+	// Stalled, if not nil, reports whether this node's replica has long been out of contact with a
+	// leader that other nodes can reach. Log.Barrier then fails at once. Stalled must not block.
 	Stalled func(ident.ShardID) bool
 	Logger  *slog.Logger
 
