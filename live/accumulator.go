@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// accumulator is the running state of one aggregate function in one bucket.
+// accumulator is the running state of one aggregate function for one GROUP BY group.
 type accumulator struct {
 	n       int64     // number of non-NULL values, or of rows for COUNT(*)
 	sum     exact.Sum // decimals are summed as unscaled integers
@@ -31,7 +31,7 @@ func (a *accumulator) count(c predicate.Cell, v value.Value, in bool) {
 	case predicate.Least, predicate.Greatest:
 		switch {
 		case in:
-			if a.offerExtreme(c, v) { // v is at least as good as the removed extreme
+			if a.offerExtreme(c, v) { // v is the new MIN or MAX, so no rescan is needed
 				a.stale = false
 			}
 		case value.Compare(v, a.extreme) == 0:
@@ -98,7 +98,7 @@ func (a *accumulator) value(c predicate.Cell) value.Value {
 		return value.NewString(value.Decimal, scaled(a.sum.String(), c.Scale))
 	case c.Call == predicate.Average:
 		return value.NewString(value.Decimal, scaled(a.sum.Average(a.n), c.Scale))
-	case a.extreme.Kind() != c.Kind: // a Timestamp, shown as a DateTime
+	case a.extreme.Kind() != c.Kind: // the column is a Timestamp, but the result a DateTime
 		return value.NewInt(c.Kind, a.extreme.Int())
 	}
 	return a.extreme

@@ -25,8 +25,8 @@ type aggregates struct {
 	bytes int
 	key   []byte
 
-	// extremes is the total size of the MIN and MAX values, in bytes. Entries share
-	// that memory with the accumulators.
+	// extremes is the total size of all groups' MIN and MAX values, in bytes. The result rows share
+	// that memory, so it is counted only once.
 	extremes int
 }
 
@@ -35,7 +35,7 @@ type bucket struct {
 	keys    []value.Value
 	rows    int
 	cells   []accumulator
-	changed bool // entry is outdated, and must be rebuilt from cells
+	changed bool // the result row in entry is outdated, and must be rebuilt from cells
 	entry   *entry
 }
 
@@ -73,8 +73,7 @@ func (m *aggregates) tooLarge(h *Hub) error {
 		h.opts.ResultRows, h.opts.ResultBytes)
 }
 
-// entries returns the result's rows, one per bucket. With GROUP BY, it first
-// removes the empty buckets.
+// entries returns the result's rows, one per group. With GROUP BY, it first removes empty groups.
 func (m *aggregates) entries() []*entry {
 	total := len(m.query.Groups.Keys) == 0
 	if !total {
@@ -155,7 +154,7 @@ func (m *aggregates) bucketFor(vals []value.Value) *bucket {
 	return b
 }
 
-// count adds a row to its bucket if in is true, and otherwise subtracts it.
+// count adds a row to its GROUP BY group's aggregates if in is true, and otherwise subtracts it.
 func (m *aggregates) count(vals []value.Value, in bool) {
 	b := m.bucketFor(vals)
 	b.changed = true
@@ -179,7 +178,7 @@ func (m *aggregates) count(vals []value.Value, in bool) {
 	}
 }
 
-// add adds a row to its bucket, and charges for any new bucket, entry and MIN or MAX value.
+// add adds a row to its GROUP BY group, and charges any additional memory to rr.
 func (m *aggregates) add(rr *resultRead, vals []value.Value) error {
 	before := 2*m.bytes + m.extremes
 	m.count(vals, true)
@@ -281,7 +280,7 @@ func (rr *resultRead) forEachChange(
 func (rr *resultRead) forEachMatch(
 	ctx context.Context, visit func(vals []value.Value) error,
 ) error {
-	// No path is ordered, so readBest reads only one, and visit sees each row once.
+	// The access paths are unordered, so readBest scans just one, and visit sees each row once.
 	return rr.readBest(ctx, rr.query.Path, 0, func(path *predicate.Path, budget int) (bool, error) {
 		return rr.scanMatches(ctx, path, 0, budget,
 			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) { return true, visit(vals) })

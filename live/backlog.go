@@ -13,8 +13,7 @@ type Budget struct {
 // NewBudget returns a Budget with a limit in bytes.
 func NewBudget(limit int) *Budget { return &Budget{limit: int64(limit)} }
 
-// Add adds n bytes, which may be negative, and reports whether the total is within the
-// limit.
+// Add adds n bytes, which may be negative, and reports whether the total is within the limit.
 func (b *Budget) Add(n int) bool {
 	return b == nil || b.used.Add(int64(n)) <= b.limit
 }
@@ -30,9 +29,9 @@ func (b *Budget) Used() int64 {
 // Over reports whether the limit is exceeded.
 func (b *Budget) Over() bool { return b != nil && b.used.Load() > b.limit }
 
-// backlog is the queue of events that the live subscriptions of a query group share. It is
-// a linked list in which each subscription has its own position. An event is therefore
-// stored once, and is freed when the last subscription has passed it. shard.mu guards it.
+// backlog is the queue of events that the caught-up subscriptions to one query share. It is a
+// linked list in which each subscription has its own position. An event is therefore stored once,
+// and is freed when the last subscription has passed it. shard.mu guards it.
 type backlog struct {
 	head   *backlogNode // the position of the slowest subscription, or tail
 	tail   *backlogNode // the empty node that gets the next event; never nil

@@ -21,9 +21,9 @@ type conflationRound struct {
 	pos  clock.Seq // the changes up to this seq have been processed
 }
 
-// conflate continues the subscription's round or starts one, until it has built
-// most events or reached a limit on reading. If the round ends and nothing newer
-// was published, the subscription becomes live.
+// conflate catches up a slow subscriber with one event per changed row. It continues the current
+// conflationRound or starts one, until it has built most events or reached a limit on reading. If
+// the round ends and nothing newer was published, the subscription receives queued events again.
 //
 // If it fails or ctx ends, the position is unchanged and the call can be repeated.
 func (r *storeRead) conflate(ctx context.Context, most int) error {
@@ -83,7 +83,7 @@ type conflation struct {
 	*storeRead
 	conflationRound
 	events     []*Event
-	builder    eventBuilder // holds back the round's last event, to mark it Commit
+	builder    eventBuilder // delays the latest event, so that the last can be marked Commit
 	superseded uint64       // changes skipped because the same row changed again
 	expired    []expiredRow
 }
@@ -105,8 +105,8 @@ func (c *conflation) addExpired() error {
 	return nil
 }
 
-// hadAtBase reports whether x was removed or replaced during the round, and the
-// subscriber had it at c.base.
+// hadAtBase reports whether the subscriber had the expired row x at the seq c.base, and x was
+// removed or replaced by the seq c.goal.
 func (c *conflation) hadAtBase(x *expiredRow) bool {
 	return x.seq <= c.goal && x.old.Seq <= c.base && c.sub.visible.has(x)
 }
@@ -140,7 +140,7 @@ func (c *conflation) addChanges(ctx context.Context, most int) (whole bool, err 
 	return true, changes.Err()
 }
 
-// addChange builds the event for a change, unless the row changes again in this round.
+// addChange builds the event for a change, unless the same row changes again by the seq c.goal.
 func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entry) error {
 	seq, pk := entry.Seq, bytes.Clone(entry.PK)
 	now, found, err := c.rows.Get(ctx, c.view, c.user, pk)
@@ -169,7 +169,7 @@ func (c *conflation) addChange(ctx context.Context, im *images, entry table.Entr
 			old, expired = &x.old, true
 		}
 	}
-	// History also marks replaced expired rows as deleted, so rely on the change's operation instead.
+	// History also marks an expired row that was replaced as deleted, so trust entry.Op instead.
 	after.Deleted = entry.Op == row.Delete
 	if !after.Deleted && (v == nil || !v.lacks(seq)) {
 		new = &after

@@ -9,10 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// continueAfter sets up s as the successor of old, which ended because its table
-// was altered or truncated. s resumes from old's cursor if the delivered rows are
-// still valid, and otherwise sends a Resync. It returns false, and does nothing,
-// if old's subscriber never received an Ack.
+// continueAfter sets up s as the successor of old, which ended because its table was altered or
+// truncated. s resumes from old's cursor if the delivered rows are still valid, and otherwise sends
+// a Resync. It returns false, and does nothing, if old's subscriber never received an Ack.
 func (s *Subscription) continueAfter(old *Subscription, q *predicate.Query) bool {
 	old.shard.mu.Lock()
 	known, before := old.known, old.group.query
@@ -27,7 +26,7 @@ func (s *Subscription) continueAfter(old *Subscription, q *predicate.Query) bool
 	case cursor != 0 && rowsStayValid(before, q):
 		if old.visible != nil {
 			s.visible = old.visible
-			s.visible.held = nil // the incomplete commit will be delivered again
+			s.visible.held = nil // forget the unfinished commit, which s delivers from its start
 		}
 		s.opts.From, s.silentResume, s.state = &cursor, true, resuming
 	case cursor == 0 && old.opts.From != nil && sameViews(before, q):
@@ -69,14 +68,14 @@ type Known struct {
 	// Last is the seq of the last change received. In the middle of a commit, it is
 	// greater than Cursor.
 	Last clock.Seq `json:"last,omitempty"`
-	// Part reports that the subscriber has rows that no cursor describes: a partial
-	// snapshot, or rows added to a window by LoadOlder.
+	// Part reports that resuming from Cursor would not restore the subscriber's rows, because it
+	// has a partial snapshot, or rows that LoadOlder added.
 	Part bool `json:"part,omitempty"`
-	// Groups replaces Cursor in a subscription over all groups.
+	// Groups is the position to resume from, instead of Cursor, if the query spans a user's groups.
 	Groups string `json:"groups,omitempty"`
 }
 
-// afterResync returns the subscriber's state after a Resync: it has the columns, but no cursor.
+// afterResync returns the state of a subscriber that was told to reload: columns, but no cursor.
 func (k Known) afterResync() Known { return Known{Version: k.Version, Part: true} }
 
 // Note updates k with a message that was delivered to the subscriber.
@@ -114,10 +113,9 @@ func (s *Subscription) Known() Known {
 	return k
 }
 
-// continueFromKnown sets up s to continue from k, the record of what the
-// subscriber has received. It sends a Schema if the columns may have changed, and
-// a Resync if no cursor describes the subscriber's rows. It returns false, and
-// does nothing, if the subscriber never received an Ack.
+// continueFromKnown sets up s to continue from k, the record of what the subscriber has received.
+// It sends a Schema if the columns may have changed, and a Resync if the subscriber's rows can't be
+// updated from a cursor. It returns false, and does nothing, if no Ack was ever received.
 func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 	if k.Version == 0 {
 		return false
@@ -131,9 +129,12 @@ func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 	switch {
 	case changed && (k.Cursor != 0 || k.Part):
 		s.startWithResync(RowsChanged)
-	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // the omitted rows are unknown
-		k.Last > k.Cursor && s.resultSub != nil,                             // it has a partial diff
-		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // it can't be replayed
+	// Resync if the subscriber's rows are unknown (a partial or LastRows snapshot), or if it
+	// stopped within a commit that can't be replayed exactly (materialized result, Conflate or
+	// TTL).
+	case k.Part, s.opts.LastRows != nil && k.Cursor != 0,
+		k.Last > k.Cursor && s.resultSub != nil,
+		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0):
 		s.startWithResync(StateNotKept)
 	case k.Cursor != 0:
 		s.opts.From, s.silentResume, s.state = &k.Cursor, true, resuming
@@ -147,7 +148,7 @@ func schemaOf(q *predicate.Query) Schema {
 
 // startWithResync makes a new subscription begin with a Resync and a snapshot, instead of resuming.
 func (s *Subscription) startWithResync(why ResyncReason) {
-	s.known = s.known.afterResync() // at once, in case s ends before it is polled
+	s.known = s.known.afterResync() // now, not in Poll, in case s ends before it is polled
 	s.opts.From, s.state = nil, loading
 	s.out = append(s.out, Resync{Reason: why})
 }

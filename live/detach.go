@@ -11,10 +11,10 @@ import (
 // whole row in memory while only its own length is charged, so such a column is copied.
 
 const (
-	// maxSlack is how many uncounted bytes of its record a projected row may keep in memory.
+	// maxSlack is how many bytes of a stored row a projection of it may pin without being charged.
 	maxSlack = 256
-	// maxColdSlack is the assumed minimum size of a cold record, whose strings may
-	// share memory with other rows.
+	// maxColdSlack is the assumed minimum size of a row from cold storage, whose strings may share
+	// one large allocation with other rows.
 	maxColdSlack = 1 << 20
 )
 

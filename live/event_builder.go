@@ -52,8 +52,8 @@ func decodeRow(
 		value.NewBool(r.Deleted)), nil
 }
 
-// queryRow returns the part of a row from decodeRow that queries over t read. The
-// leading owner id is included only if t is a table over all groups.
+// queryRow returns the part of a row from decodeRow that queries over t read. The leading owner id
+// is included only if t spans all of a user's groups (ns.groups.t).
 func queryRow(t *ddl.Table, decoded []value.Value) []value.Value {
 	if t.Bare == nil && len(decoded) > 0 {
 		return decoded[1:]
@@ -65,7 +65,7 @@ func queryRow(t *ddl.Table, decoded []value.Value) []value.Value {
 // version, and the buffers are reused for the next change. It is not safe for concurrent use.
 type images struct {
 	source   Source
-	work     *workspace // charged for decoding; nil on the commit path
+	work     *workspace // is charged for the memory of decoding; nil within Hub.Publish
 	owner    ident.UserID
 	seq      clock.Seq
 	old, new *row.Record
@@ -120,12 +120,12 @@ func (im *images) loadChange(changes *table.Changes, t *ddl.Table) error {
 // because only then is it known whether to mark it Commit.
 type eventBuilder struct {
 	query        *predicate.Query
-	needsRowKeys bool // set Event.id to the primary key, for a visibleSet
+	needsRowKeys bool // set Event.id to the primary key, to track the subscriber's rows
 	held         *Event
 }
 
-// add evaluates the change in im, and appends to out the events that are no
-// longer held back. last is true for the last change of a commit.
+// add builds the event for the change in im. It appends the previous event to out, and delays the
+// new one, which may need the Commit mark. If last is true, the commit ends and both are appended.
 func (c *eventBuilder) add(out []*Event, im *images, last bool) ([]*Event, error) {
 	e, err := eventOf(c.query, im)
 	if err != nil {
@@ -158,7 +158,7 @@ func (c *eventBuilder) hold(out []*Event, im *images, e *Event) []*Event {
 	return out
 }
 
-// flush ends a commit: it marks the held event Commit, and appends it to out.
+// flush ends a commit: it sets Commit on the last event, which add delayed, and appends it to out.
 func (c *eventBuilder) flush(out []*Event) []*Event {
 	if c.held == nil {
 		return out
@@ -228,8 +228,7 @@ func newEvent(p projectedChange, im *images) *Event {
 	return e
 }
 
-// detach copies e's strings where they would otherwise keep a much larger record
-// in memory; see detach.go.
+// detach copies e's strings if they would otherwise keep a much larger stored row in memory.
 func (e *Event) detach(im *images) {
 	for _, r := range e.Rows {
 		detachFrom(im.new, r)
@@ -270,10 +269,9 @@ func project(q *predicate.Query, rec *row.Record, vals []value.Value) ([]value.V
 	return projected, err
 }
 
-// setOld sets e.Old to the primary key and the previous values of the projected
-// columns that changed. It includes all projected columns if now is nil, or if
-// the query uses a key column's name for another value. full is the whole old
-// row; old and now are the projected rows.
+// setOld sets e.Old to the primary key and the previous values of the projected columns that
+// changed. It includes all projected columns if now is nil, or if the query uses a key column's
+// name for another value. full is the whole old row; old and now are the projected rows.
 func (e *Event) setOld(q *predicate.Query, full, old, now []value.Value) {
 	t := q.Table
 	columns := make([]result.Column, 0, len(t.PrimaryKey)+len(old))
@@ -302,8 +300,7 @@ func keyColumn(q *predicate.Query, position int) (_ result.Column, ok bool) {
 		!slices.Contains(q.Shadowed, position)
 }
 
-// isKeyColumn reports whether a projected column is a primary key column under
-// its own name.
+// isKeyColumn reports whether a projected column is a primary key column under its own name.
 func isKeyColumn(q *predicate.Query, c *result.Column) bool {
 	i := -1
 	if c.Key {

@@ -18,7 +18,7 @@ type extremes struct {
 	stale  []bool
 }
 
-// maintain implements maintainer. The result always has one entry.
+// maintain brings the MIN and MAX values up to date, and returns them as the result's only row.
 func (m *extremes) maintain(
 	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
 ) (entries []*entry, more bool, err error) {

@@ -31,15 +31,16 @@ type family struct {
 	latest     atomic.Pointer[sharedUpdate]
 }
 
-// maxSharedBytes limits the keys and rows of a sharedUpdate, and separately its events.
+// maxSharedBytes limits the keys and rows that similar live queries share after a commit (a
+// sharedUpdate). It applies separately to the events that they share.
 const maxSharedBytes = 256 << 10
 
-// sharedUpdate has the effects of the changes in (from, to], for all results of a
-// family. Once it is published, only diff may be modified.
+// sharedUpdate has the effects of the changes with seqs in (from, to], computed once for all
+// queries that differ only in their bounds (a family). Once published, only diff may be modified.
 type sharedUpdate struct {
 	from, to clock.Seq
-	dirty    *dirtyKeys // nil if the work could not be shared
-	// rows has the rows at the seq to for each of dirty.parts, or nil if they were not computed.
+	dirty    *dirtyKeys // keys whose rows may have changed; nil if computing the update failed
+	// rows[i] has the rows of the key dirty.parts[i] as of seq to, or nil if it was not computed.
 	rows  [][]computedRow
 	bytes int
 	diff  atomic.Pointer[sharedDiff]
@@ -67,15 +68,15 @@ func (sh *shard) joinFamilyLocked(g *queryGroup) *family {
 
 func (sh *shard) leaveFamilyLocked(g *queryGroup) {
 	if f := g.result.family; f != nil {
-		f.latest.Store(nil) // the departing result may have been paying for its memory
+		f.latest.Store(nil) // drop the cached update, whose memory may be charged to g's result
 		if f.results.Add(-1) == 0 {
 			delete(sh.families, familyKey(g))
 		}
 	}
 }
 
-// familyUpdate returns a shared update that brings the result from since to at
-// least rr.needed. It returns nil if the result must compute its own.
+// familyUpdate returns an update, shared with similar queries, that covers the seqs from since to
+// at least rr.needed. It returns nil if m must compute its own update.
 func (m *incremental) familyUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -93,8 +94,8 @@ func (m *incremental) familyUpdate(
 	return u
 }
 
-// publishUpdate computes an update and stores it in the family, unless another
-// result has just stored a usable one. It returns nil if ctx ends while it waits.
+// publishUpdate computes the update after since and caches it in rr.family for similar queries,
+// unless one of them has just cached a usable one. It returns nil if ctx ends while it waits.
 func (m *incremental) publishUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -115,7 +116,7 @@ func (m *incremental) publishUpdate(
 	if rr.canUse(u, since) {
 		return u
 	}
-	// A failure is published too, so that the others don't wait in line to repeat it.
+	// Cache a failure too, so that similar queries don't queue for the lock only to repeat it.
 	if u = m.computeUpdate(ctx, rr, since); u == nil {
 		u = &sharedUpdate{from: since, to: rr.applied}
 	}
@@ -141,8 +142,8 @@ func (rr *resultRead) canUse(u *sharedUpdate, since clock.Seq) bool {
 	return true
 }
 
-// locate returns, for each of dirty.parts, whether its key is inside the query's
-// bounds. The result is cached.
+// locate returns, for each key in dirty, whether it is inside the range of keys that this query's
+// WHERE clause selects. The result is cached.
 func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
 	if rr.located == dirty {
 		return rr.locations
@@ -156,9 +157,8 @@ func (rr *resultRead) locate(dirty *dirtyKeys) []liveshare.Location {
 	return rr.locations
 }
 
-// computeUpdate computes the shared update for the changes after since. It
-// returns nil if that is too large or fails. The caller then updates only its own
-// result, which reports any error.
+// computeUpdate computes the shared update for the changes after since. It returns nil if that is
+// too large or fails. The caller then updates only its own result, which reports any error.
 func (m *incremental) computeUpdate(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) *sharedUpdate {
@@ -181,8 +181,8 @@ func (m *incremental) computeUpdate(
 			row.values, row.keys = slices.Clone(row.values), slices.Clone(row.keys)
 			u.rows[i] = append(u.rows[i], row)
 			u.bytes += rowSize(row.values) + rowSize(row.keys) + len(row.sort)
-			// A run stops just beyond this result's capacity, so its rows may be
-			// incomplete for a larger window.
+			// m.run stops just beyond m.capacity rows. Don't share rows that reached that limit:
+			// they may be incomplete for a query with a larger LIMIT.
 			if u.bytes > maxSharedBytes || len(u.rows[i]) > m.capacity {
 				return errTooManyRows
 			}
@@ -204,15 +204,15 @@ func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
 	return nil
 }
 
-// sharedDiff has the events that one result built from a sharedUpdate. Other
-// results of the family reuse them if their moves are the same.
+// sharedDiff has the events that one query built from a sharedUpdate. Similar queries reuse them if
+// their results had the same inserts, updates and deletes (moves).
 type sharedDiff struct {
-	before clock.Seq // seq of the version that the moves start from
+	before clock.Seq // seq of the result before the moves were applied
 	moves  []move
 	events []*Event
 }
 
-// updateAt returns the family's update that ends at the result's position, or nil.
+// updateAt returns the update that r shares with similar queries if it ends at r.since, or nil.
 func (r *materializedResult) updateAt() *sharedUpdate {
 	if r.family != nil {
 		if u := r.family.latest.Load(); u != nil && u.to == r.since {
@@ -222,8 +222,8 @@ func (r *materializedResult) updateAt() *sharedUpdate {
 	return nil
 }
 
-// sharedEvents returns the events for moves if another result of the family has built them,
-// or nil. An event is copied only if its position differs, so most are encoded only once.
+// sharedEvents returns the events for moves (row changes) if a similar query has built them, or
+// nil. An event is copied only if its row's position differs, so most are encoded only once.
 func (r *materializedResult) sharedEvents(moves []move, before clock.Seq) []*Event {
 	u := r.updateAt()
 	if u == nil {

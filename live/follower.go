@@ -30,10 +30,9 @@ var _ Follower = (*Subscription)(nil)
 // match its columns ends the subscription with [Failed].
 func Via(f Follower) *Subscription { return &Subscription{via: f} }
 
-// Via returns the Follower that was passed to the function [Via], or nil if a hub
-// created s.
+// Via returns the Follower that was passed to the function [Via], or nil if a hub created s.
 func (s *Subscription) Via() Follower { return s.via }
 
-// OfRow marks an event that did not come from a hub in this process as a change to one
-// row, so that [Event.Step] returns false.
+// OfRow marks an event that was built outside a hub as a change to one table row, rather than a
+// part of the difference between two materialized results. [Event.Step] then returns false.
 func (e *Event) OfRow() { e.rowSeq = max(e.Seq, clock.Seq(1)) }

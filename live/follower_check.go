@@ -8,10 +8,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// endAtMalformed returns the messages that a Follower's Poll returned, up to the
-// first with a row that does not match its columns. Such a message ends the
-// subscription, so that encoders can rely on the number of values in a row, even
-// if it came from another node.
+// endAtMalformed returns the messages that a Follower's Poll returned, up to the first with a row
+// that does not match its columns. Such a message ends the subscription, so that encoders can rely
+// on the number of values in a row, even if it came from another node.
 func endAtMalformed(f Follower, msgs []Message, more bool) ([]Message, bool) {
 	for i, m := range msgs {
 		if !wellFormed(f, m) {

@@ -24,7 +24,7 @@ type Hub struct {
 
 	computing *fair.Slots // limits concurrent computations of materialized results
 	reading   *fair.Slots // limits concurrent reads of snapshots and history
-	largeRows *fair.Slots // limits concurrent reads of large rows; see large_rows.go
+	largeRows *fair.Slots // limits concurrent reads of very large rows, to bound memory
 	scheduler *fair.Scheduler
 
 	mu struct {
@@ -32,11 +32,11 @@ type Hub struct {
 		closed bool
 		lastID uint64
 		subs   map[ident.LiveID]*Subscription
-		parts  int                        // number of subs with Spec.Part, which limits exclude
+		parts  int                        // subs that are parts of merged queries; not limited
 		owners map[ident.UserID]int       // number of subscriptions per owner
-		asked  map[ident.UserID]time.Time // when askClients last ran for each owner
+		asked  map[ident.UserID]time.Time // when each owner's connections were last checked
 		shards map[ident.ShardID]*shard
-		// queries has the charges for compiled queries; see memory_subscription.go.
+		// queries has the memory charge of each compiled query, shared by a user's subscriptions.
 		queries map[queryKey]*queryCharge
 	}
 }
@@ -81,7 +81,7 @@ func (h *Hub) Close() {
 // Deprecated: There is no need to call it.
 func (h *Hub) Expire(context.Context, time.Time) error { return nil }
 
-// Total returns the budget for the events queued for all subscribers; see [Options].
+// Total returns the budget for the bytes of the events that are queued for all subscribers.
 func (h *Hub) Total() *Budget { return h.total }
 
 // Scheduler returns the scheduler that shares processor time between live queries. The engine
@@ -100,14 +100,12 @@ func (h *Hub) beginRead() bool {
 	return true
 }
 
-// Subscribe registers a subscription. It does no I/O and delivers nothing: call
-// [Subscription.Poll] to receive the [Ack], the snapshot and the changes. Every change
-// committed after Subscribe returns is delivered, either in the snapshot or as an
-// event.
+// Subscribe registers a subscription. It does no I/O and delivers nothing: call [Subscription.Poll]
+// to receive the [Ack], the snapshot and the changes. Every change committed after Subscribe
+// returns is delivered, either in the snapshot or as an event.
 //
-// Its errors include SUBSCRIPTION_LIMIT, ALREADY_EXISTS if the id is in use,
-// INVALID_PARAMETER if an option is out of range, LIVE_SHARED_TABLE,
-// LIVE_UNSUPPORTED_QUERY and SHUTTING_DOWN.
+// Its errors include SUBSCRIPTION_LIMIT, ALREADY_EXISTS if the id is in use, INVALID_PARAMETER if
+// an option is out of range, LIVE_SHARED_TABLE, LIVE_UNSUPPORTED_QUERY and SHUTTING_DOWN.
 func (h *Hub) Subscribe(spec Spec) (*Subscription, error) {
 	if err := h.checkSpec(&spec); err != nil {
 		return nil, err
@@ -219,7 +217,7 @@ func (h *Hub) shard(id ident.ShardID) *shard {
 	return h.mu.shards[id]
 }
 
-// Len returns the number of subscriptions, not counting those with Spec.Part set.
+// Len returns the number of subscriptions, not counting the parts of merged queries (Spec.Part).
 func (h *Hub) Len() int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -274,23 +272,22 @@ func (h *Hub) EndTable(t ident.TableID, why EndReason) int {
 	return h.end(func(s *Subscription) bool { return s.watchesTable(t) }, why)
 }
 
-// EndShard ends all subscriptions to a shard's rows with [Moved], and returns how many
-// there were. Call it once the shard rejects new readers, and before any of its data is
-// removed.
+// EndShard ends all subscriptions to a shard's rows with [Moved], and returns how many there were.
+// Call it once the shard rejects new readers, and before any of its data is removed.
 func (h *Hub) EndShard(id ident.ShardID) int {
 	n := h.end(func(s *Subscription) bool { return s.shard.id == id }, Moved)
 	if sh := h.shard(id); sh != nil {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		// Publish won't report the rows that expire while the shard is elsewhere, so
-		// the records of STREAM tables would have gaps.
+		// Publish won't report rows that expire while the shard is on another node. Forget the
+		// expiry history of its STREAM tables, which would have gaps if the shard came back.
 		sh.expired, sh.starts, sh.firstViewSeq = expiredList{}, startList{}, 0
 	}
 	return n
 }
 
-// EndOwners ends, with [Moved], the subscriptions on a shard for whose rows' owner has returns
-// false. It returns how many it ended. Call it after a split, before the next Publish.
+// EndOwners ends, with [Moved], each subscription on shard id for which has(owner of its rows) is
+// false. It returns how many it ended. Call it after a shard split, before the next Publish.
 func (h *Hub) EndOwners(id ident.ShardID, has func(ident.UserID) bool) int {
 	return h.end(func(s *Subscription) bool { return s.shard.id == id && !has(s.user) }, Moved)
 }

@@ -44,21 +44,21 @@ type incremental struct {
 	// discard is the number of leading rows that are not stored: those of a very large OFFSET.
 	// Without them, a change can't be applied incrementally.
 	discard int
-	// The statement's own result is the limit rows after the first skip stored ones.
+	// The query's OFFSET and LIMIT: its result is the limit rows after the first skip stored ones.
 	skip, limit int
 	capacity    int // maximum number of stored rows
 
-	rows      []*entry   // shared with versions, so never modified
-	digests   rowDigests // summarizes rows; built on demand by the next incremental update
+	rows      []*entry   // the stored rows; published results share it, so never modify it
+	digests   rowDigests // compact hashes of rows; built by the next incremental update
 	truncated bool
 	boundary  string
 
 	shared   sharedTables
 	ranWhole bool // the last update ran the whole query
 
-	publishedBytes int // size of the sharedUpdate that the last update published, if any
+	publishedBytes int // bytes that the last update cached for similar queries, if any
 
-	total total // used only if rows are the partial aggregates of a predicate.Total
+	total total // combines rows into the result, if they are partial aggregates
 }
 
 func incrementalPlan(q *predicate.Query) *predicate.Incremental {
@@ -96,7 +96,7 @@ func (m *incremental) maintainRows(ctx context.Context, rr *resultRead, since cl
 	entries []*entry, more bool, err error,
 ) {
 	if opts := &rr.hub.opts; m.plan.Windowed {
-		// One row more than ResultRows is enough to refuse the result.
+		// Cap the stored rows: one more than ResultRows shows that the result is too large.
 		most = min(most, max(opts.WindowRows, addSaturating(m.skip+1, opts.ResultRows)))
 		m.capacity = addSaturating(most, reserveFor(most))
 	}
@@ -117,15 +117,15 @@ func (m *incremental) maintainRows(ctx context.Context, rr *resultRead, since cl
 		rr.applied = shared.to
 	}
 	if len(m.rows) <= most {
-		// Despite invariant 3, truncated can be set here, after an error in the row
-		// just beyond the window.
+		// No spare rows are stored. More may still exist (m.truncated), if evaluating the row just
+		// beyond the LIMIT failed.
 		return m.rows, m.truncated, nil
 	}
-	return slices.Clone(m.rows[:most]), true, nil // a copy, so that it does not pin the reserve
+	return slices.Clone(m.rows[:most]), true, nil // a copy, so as not to pin the spare rows
 }
 
-// runWhole runs the whole query and replaces all stored rows. Subscribers see the
-// first most of them, so an error in a later row only shortens the reserve.
+// runWhole runs the whole query and replaces all stored rows. Subscribers see only the first most
+// rows. The rest are spares, so an error in one of those only reduces their number.
 func (m *incremental) runWhole(ctx context.Context, rr *resultRead, most int) error {
 	c := newRowCollector(rr, m.query, m.rows)
 	m.digests = rowDigests{}
@@ -157,15 +157,15 @@ func (m *incremental) runWhole(ctx context.Context, rr *resultRead, most int) er
 	return nil
 }
 
-// mayBeBeyondWindow reports whether an error may come from a row that the statement itself,
-// with its LIMIT, never evaluates. Such an error only cuts the reserve short.
+// mayBeBeyondWindow reports whether err may come from a spare row, stored beyond the query's LIMIT,
+// which a plain SELECT would never evaluate. Such an error must not fail the query.
 func (m *incremental) mayBeBeyondWindow(err error) bool {
 	return m.plan.Windowed && (fault.Is(err, fault.InvalidSQL) ||
 		fault.Is(err, fault.ValueOutOfRange) || fault.Is(err, fault.TypeMismatch))
 }
 
-// update applies the changes after since. It takes their dirty keys from shared,
-// unless that is nil. It returns false if the whole query must be run instead.
+// update applies the changes after since, by recomputing the rows with the affected keys. It takes
+// those keys from shared, unless that is nil. It returns false if the whole query must be run.
 func (m *incremental) update(
 	ctx context.Context, rr *resultRead, since clock.Seq, shared *sharedUpdate,
 ) (ok bool, err error) {
@@ -201,7 +201,7 @@ func (m *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	slices.SortStableFunc(fresh, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
 	rows := m.rows
 	after := func(e *entry) int {
-		if n := len(rows); n > 0 && rows[n-1].sort <= e.sort { // most new rows are the last
+		if n := len(rows); n > 0 && rows[n-1].sort <= e.sort { // usually a new row sorts last
 			return n
 		}
 		return sort.Search(len(rows), func(i int) bool { return rows[i].sort > e.sort })
@@ -217,17 +217,16 @@ func (m *incremental) replaceRows(from, to int, stale, fresh []*entry) {
 	m.digests.replace(len(m.rows), len(m.digests.rows), nil, m.plan.Routes)
 }
 
-// errTooManyRows stops the recomputation of dirty keys when it returns more rows
-// than a result may hold.
+// errTooManyRows stops an incremental update that yields more rows than a result may hold.
 var errTooManyRows = errors.New("live: too many rows were recomputed")
 
-// recompute collects the rows of the dirty keys. It returns false if they exceed the limits on size
-// or time. A whole run may still be within them, so that is not an error.
+// recompute adds to c the current result rows for each key in dirty. It returns false if they
+// exceed the limits on size or time. That is not an error, as the whole query may still fit them.
 func (m *incremental) recompute(
 	ctx context.Context, rr *resultRead, dirty *dirtyKeys, shared *sharedUpdate, c *rowCollector,
 ) (bool, error) {
 	limited, locations := ctx, rr.locate(dirty)
-	// Set a timeout only if a query will run, that is, unless shared has all the rows.
+	// Set a timeout only if a query will run. None does if shared already has all the rows.
 	if shared == nil || slices.Contains(locations, liveshare.Unknown) {
 		var cancel context.CancelFunc
 		limited, cancel = rr.hub.withRerunTimeout(ctx)
@@ -236,7 +235,8 @@ func (m *incremental) recompute(
 	var size resultSize
 	for i, part := range dirty.parts {
 		collect := func(row computedRow) error {
-			// A row with dirty keys for several routes is returned once for each of them.
+			// Skip a row that was already collected under another of its keys (an earlier route),
+			// or that sorts after the last stored row, where unknown rows may precede it.
 			if dirty.firstRoute(row.keys) < part.Route || m.truncated && row.sort > m.boundary {
 				return nil
 			}
@@ -262,8 +262,8 @@ func (m *incremental) recompute(
 	return true, nil
 }
 
-// run calls visit for each row of a part of the result. For a window, it asks for one row more
-// than is stored, which shows whether there are others.
+// run calls visit for each result row that part selects. For a query with ORDER BY and LIMIT, it
+// asks for one row more than is stored, which shows whether there are others.
 func (m *incremental) run(
 	ctx context.Context, rr *resultRead, part predicate.Part, visit func(computedRow) error,
 ) error {
@@ -273,7 +273,7 @@ func (m *incremental) run(
 	n, malformed := len(m.query.Columns), false
 	columns, err := m.plan.Run(ctx, rr.view, part, func(row []value.Value) error {
 		if len(row) != n+1+m.plan.Routes {
-			malformed = true // reported below, once it is known whether the schema has changed
+			malformed = true // an error, unless the check below finds that the schema changed
 			return nil
 		}
 		return visit(computedRow{values: row[:n], sort: row[n].Str(), keys: row[n+1:]})

@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Bounds on the number of dirty keys in one update. Between them, the limit is half the number of
-// stored rows: beyond that, one whole run is likely to be cheaper than a run for each key.
+// Bounds on how many changed keys one update recomputes. Between them, the limit is half the number
+// of stored rows: beyond that, running the whole query is likely to be cheaper than a run per key.
 const (
 	minDirtyKeys = 32
 	maxDirtyKeys = 1024
@@ -22,14 +22,14 @@ const (
 
 // dirtyKeys is the set of keys whose result rows must be recomputed.
 type dirtyKeys struct {
-	parts   []predicate.Part  // one for each key
-	encoded []map[string]bool // for each route, the set of the same keys, encoded
+	parts   []predicate.Part  // for each key, the selector of the result rows that have it
+	encoded []map[string]bool // the encoded keys, in one set for each route (list of key columns)
 	filter  hashFilter        // a fast pre-check on the hashes of the encoded keys
 	bytes   int
 	buffer  []byte
 }
 
-// add marks as dirty the key that source s derives from a row, if there is one.
+// add adds to d the key of the result rows that a row of the source table s affects, if it has one.
 func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	key, ok := s.Key(row)
 	if !ok {
@@ -45,13 +45,12 @@ func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 	d.encoded[s.Route][string(d.buffer)] = true
 	d.filter.add(digestHash(string(d.buffer)))
 	d.bytes += len(d.buffer) + rowSize(key)
-	// The key may alias the row, which is reused, and a nil key would select all rows.
+	// Copy the key, as it may alias the reused row. A nil copy would select all rows.
 	d.parts = append(d.parts, predicate.Part{Route: s.Route, Key: append([]value.Value{}, key...)})
 }
 
-// firstRoute returns the first route for which a result row's key is dirty, or
-// the number of routes if there is none. keys has the row's key for each route;
-// see [predicate.Incremental].
+// firstRoute returns the first route (list of key columns) for which a result row's key is in d, or
+// the number of routes if there is none. keys has the row's key for each route.
 func (d *dirtyKeys) firstRoute(keys []value.Value) int {
 	for route, dirty := range d.encoded {
 		if dirty[keys[route].Str()] {
@@ -68,7 +67,7 @@ func (d *dirtyKeys) covers(e *entry) bool { return d.firstRoute(e.routeKeys) < l
 func (m *incremental) findDirtyKeys(ctx context.Context, rr *resultRead, since clock.Seq) (
 	*dirtyKeys, bool, error,
 ) {
-	if slices.ContainsFunc(m.query.Follows(), hasTTL) { // rows expire without a change
+	if slices.ContainsFunc(m.query.Follows(), hasTTL) { // history omits expiry, so rerun the query
 		return nil, false, nil
 	}
 	if changed, err := m.shared.changed(ctx, rr); err != nil || changed {
@@ -184,7 +183,7 @@ func relevance(plan *predicate.Incremental, t *ddl.Table, im *images) (matches, 
 // sharedTables detects changes to the SHARED tables that a query reads. Such a change does not
 // trigger an update, but the next update must apply it to all rows, not only to the dirty ones.
 type sharedTables struct {
-	// For each of Rerun.Reads, a seq of its shard that the previous and the current view include.
+	// For each SHARED table, a seq of its shard that the previous and the current view include.
 	previous, current []clock.Seq
 }
 

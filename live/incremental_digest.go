@@ -9,12 +9,12 @@ import (
 // update searches it instead of the entries, each of which would cost several cache misses.
 type rowDigests struct {
 	rows []rowDigest
-	keys []uint32 // the hashes of each row's entry.routeKeys, concatenated
+	keys []uint32 // the hashes of the keys by which changes find each row, concatenated
 }
 
 type rowDigest struct {
-	identity uint32 // hash of entry.identity
-	// The row's size for Options.ResultBytes, and the memory of its entry.
+	identity uint32 // hash of the row's identity, which duplicate rows share
+	// The bytes that the row counts toward Options.ResultBytes, and the memory that it occupies.
 	resultBytes, entryBytes uint32
 }
 
@@ -47,8 +47,8 @@ func (f *hashFilter) mayHave(hash uint32) bool {
 	return filterBits(hash)&^f[hash%uint32(len(f))] == 0
 }
 
-// staleRows returns the rows that have a dirty key, and the range of m.rows that
-// they span. If there are none, from is the number of rows and to is 0.
+// staleRows returns the stored rows whose key is in dirty, and the range of m.rows that they span.
+// If there are none, from is the number of rows and to is 0.
 func (m *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int) {
 	from = len(m.rows)
 	for i, hash := range m.digests.keys {
@@ -62,8 +62,8 @@ func (m *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int)
 	return stale, from, to
 }
 
-// withDuplicates extends the range [from, to) to all rows that may have the identity of a changed
-// entry.
+// withDuplicates extends the range [from, to) to all rows that may be duplicates of a changed row,
+// because duplicates must be renumbered together.
 func (d *rowDigests) withDuplicates(from, to int, changed []*entry) (int, int) {
 	var filter hashFilter
 	for _, e := range changed {
@@ -88,8 +88,8 @@ func (d *rowDigests) shownSize(skip, limit int) resultSize {
 	return size
 }
 
-// commonEnds returns the lengths of the prefix and the suffix that m.rows has in
-// common with all of the versions, and the memory of these entries.
+// commonEnds returns the lengths of the prefix and the suffix that m.rows has in common with all
+// the given versions of the result, and the memory of the rows in them.
 func (m *incremental) commonEnds(versions []*version) (head, tail int, bytes int64) {
 	rows := m.rows
 	if len(rows) != len(m.digests.rows) {
@@ -107,7 +107,7 @@ func (m *incremental) commonEnds(versions []*version) (head, tail int, bytes int
 		}
 		head, tail = min(head, h), min(tail, t)
 	}
-	tail = min(tail, len(rows)-head) // the ends overlap only if all lists are equal
+	tail = min(tail, len(rows)-head) // if all lists are equal, don't count the rows twice
 	for at, row := range m.digests.rows {
 		if at < head || at >= len(rows)-tail {
 			bytes += int64(row.entryBytes)

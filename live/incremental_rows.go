@@ -19,12 +19,12 @@ func (r computedRow) storedIn(e *entry) bool {
 	return e.sort == r.sort && slices.Equal(e.row, r.values) && slices.Equal(e.routeKeys, r.keys)
 }
 
-// rowCollector turns computed rows into entries, and reuses the entries of unchanged rows.
+// rowCollector turns a query's output into stored rows (entries), and reuses the unchanged ones.
 type rowCollector struct {
 	read     *resultRead
 	query    *predicate.Query
 	previous map[string]*entry // the entries that may be reused, by id
-	repeats  map[string]int    // number of collected rows with each identity
+	repeats  map[string]int    // for each row identity, how many duplicates were collected
 	entries  []*entry
 	id       []byte
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// maxIntentWait bounds how long a read or write waits for another's cross-shard
-// transaction. It is long enough for Recover to finish one whose coordinator has died.
+// maxIntentWait bounds how long a read or write waits for a cross-shard transaction that blocks it.
+// It is long enough for Recover to finish a transaction whose coordinator has died.
 const maxIntentWait = 3 * Patience
 
-// SettledView returns a view in which the shards that look reads show no cross-shard transaction
-// in part; see apply.Look. It waits up to 9 seconds for such transactions, and then fails with
-// NO_QUORUM. Run any barriers on those shards first. The caller must release the view.
+// SettledView returns a view in which each cross-shard transaction on the shards listed in look is
+// either fully visible or not at all. It waits up to 9 seconds for that, and then fails with
+// NO_QUORUM. Call Log.Barrier first, if it is needed. The caller must release the view.
 func SettledView(ctx context.Context, db *store.DB, log Log, look *apply.Look) (
 	*store.View, error,
 ) {
@@ -30,11 +30,11 @@ func SettledView(ctx context.Context, db *store.DB, log Log, look *apply.Look) (
 	})
 }
 
-// heldCheck is how often AwaitHeld checks that the shard is still here.
+// heldCheck is how often AwaitHeld checks that this node still has a replica of the shard.
 const heldCheck = 100 * time.Millisecond
 
-// AwaitHeld is like Log.Await, but fails with an Elsewhere if the shard leaves this
-// node, which would then never apply seq.
+// AwaitHeld waits until this node has applied shard s up to seq. Unlike Log.Await, it fails with an
+// Elsewhere error if the shard leaves this node, which would then never apply seq.
 func AwaitHeld(ctx context.Context, log Log, s ident.ShardID, seq clock.Seq) error {
 	for log.Holds(s) {
 		waiting, cancel := context.WithTimeout(ctx, heldCheck)
@@ -47,12 +47,12 @@ func AwaitHeld(ctx context.Context, log Log, s ident.ShardID, seq clock.Seq) err
 	return NotHere(s)
 }
 
-// Settle is SettledView for any source of views. After await, view must return one in which the
-// shard has applied the seq.
+// Settle calls view until it returns a view that shows no cross-shard transaction only in part. In
+// between it calls await, which must block until new views include the given seq of a shard.
 func Settle(ctx context.Context, look *apply.Look, view func() *store.View,
 	await func(context.Context, ident.ShardID, clock.Seq) error,
 ) (*store.View, error) {
-	var bounded context.Context // created only if there is a wait
+	var bounded context.Context // limits the total wait; created when the first wait begins
 	for {
 		v := view()
 		waits, err := look.Settled(v)
@@ -148,9 +148,9 @@ func Propose(ctx context.Context, log Log, c *command.Command) (apply.Outcome, e
 	return outs[0], nil
 }
 
-// afterPauses returns a copy of cs in which each command that a split's pause refused has
-// a clock just past the pause. ProposeAll calls it once it has waited as long as a pause
-// may last, so that a pause set by a clock that is ahead can't block it for longer.
+// afterPauses returns a copy of cs in which each command that was refused because a split had
+// paused its shard has a timestamp just past the pause. ProposeAll calls it once it has waited as
+// long as a pause may last, so that a pause set by a fast clock can't block it for longer.
 func afterPauses(cs []*command.Command, outs []apply.Outcome) []*command.Command {
 	cs = slices.Clone(cs)
 	for i := range outs {

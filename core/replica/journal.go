@@ -9,18 +9,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// checkJournals reports whether the store's journals record all of its writes; see
-// runMarkers. It also loads l.run.
+// checkJournals reports whether the shards' journals (their indexes of recently changed tables and
+// owners) cover all writes to the store. It also loads l.run.
 func (l *Local) checkJournals(v *store.View) (bool, error) {
 	n, err := readRunMarkers(v, l.node)
 	l.run = n.run
 	return n.journalsComplete(), err
 }
 
-// runMarkers are the values of keyCeiling, keyEntered and keyRun, or nil for a missing
-// key. They show whether the journals are complete. A standalone server that maintains
-// journals copies the other two values into keyEntered. Releases without journals
-// change the ceiling, and cluster nodes change the run, without updating that copy.
+// runMarkers are the stored values that show whether the shards' change journals are complete; nil
+// means a missing key. A standalone server that maintains journals copies ceiling (its bound on
+// seqs) and run (the number of the last start in a cluster) into entered. Releases without journals
+// change ceiling, and cluster nodes change run, without updating that copy.
 type runMarkers struct{ ceiling, entered, run []byte }
 
 func readRunMarkers(v *store.View, node store.Partition) (n runMarkers, err error) {
@@ -41,15 +41,15 @@ func (n runMarkers) journalsComplete() bool {
 	return len(n.entered) > 0 && bytes.Equal(n.entered, slices.Concat(n.ceiling, n.run))
 }
 
-// JournalsToCluster lets a cluster continue the journals of a standalone server
-// that stopped cleanly, so that flows and topics miss no change. A node calls it at
-// each start, before it updates keyRun.
+// JournalsToCluster lets a cluster continue the change journals of a standalone server that stopped
+// cleanly, so that flows and topics, which read them, miss no change. A cluster node calls it at
+// each start, before it records that start under keyRun.
 func JournalsToCluster(db *store.DB, m *apply.Machine) error {
 	return handJournals(db, m, false)
 }
 
-// JournalsFromCluster lets a node that has left its cluster continue the journals
-// as a standalone server. It is idempotent.
+// JournalsFromCluster lets a node that has left its cluster continue the shards' change journals as
+// a standalone server, so that their readers miss no change. It is idempotent.
 func JournalsFromCluster(db *store.DB, m *apply.Machine) error { return handJournals(db, m, true) }
 
 func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
@@ -70,7 +70,7 @@ func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
 	var b store.Batch
 	switch {
 	case toAlone && !n.journalsComplete():
-		putCeiling(&b, node, max(ceiling, m.Last()), 1, n.run) // as after a clean stop
+		putCeiling(&b, node, max(ceiling, m.Last()), 1, n.run) // 1 records a clean stop
 	case !toAlone && n.journalsComplete() && clean:
 		b.Delete(node, []byte(keyEntered))
 	default:

@@ -73,27 +73,27 @@ type Local struct {
 	machine     *apply.Machine
 	clock       *clock.Clock
 	opts        Options
-	coordinator *Coordinator // nil unless Options.Apart is set
+	coordinator *Coordinator // runs two-phase commits; nil unless Options.Apart is set
 
 	queue   chan *proposal
-	large   *semaphore.Weighted // limits the queued large proposals; see admitLarge
+	large   *semaphore.Weighted // limits the total cost of the large proposals in queue
 	closing chan struct{}
 	once    sync.Once
-	wg      sync.WaitGroup // committer, finisher, syncer and direct commits
+	wg      sync.WaitGroup // tracks the background goroutines and commitDirectly calls
 
 	closeMu sync.RWMutex // held for reading while a proposal enters the queue
 	closed  bool         // guarded by closeMu
 
 	node    store.Partition
-	run     []byte        // stored value of keyRun; see runMarkers
-	ceiling atomic.Uint64 // the durable ceiling on seqs; see ceilingAhead
+	run     []byte        // stored number of the last start as a cluster node, or nil
+	ceiling atomic.Uint64 // durable upper bound on the seqs that have been assigned
 
 	committer
 	committerToken chan struct{} // has a token while a goroutine acts as the committer
 	syncSlots      chan struct{} // has a token for each batch that is not yet durable
 	toFinisher     chan *inflightBatch
 
-	audienceMu sync.Mutex // guards audience, and keeps its batches in order
+	audienceMu sync.Mutex // guards audience, so that it publishes batches in commit order
 	audience   *Audience
 
 	stats struct {
@@ -104,7 +104,8 @@ type Local struct {
 
 var _ Log = (*Local)(nil)
 
-// States of a proposal. The committer and a caller that gives up race to leave waiting.
+// States of a proposal. Each starts as waiting. The committer and a caller that gives up race to
+// change that with a compare-and-swap.
 const (
 	waiting   int32 = iota
 	taken           // the committer has added it to a batch
@@ -113,7 +114,7 @@ const (
 
 type proposal struct {
 	cs    []*command.Command // applied atomically
-	large bool               // it was admitted as large; see admitLarge
+	large bool               // it is costly to apply, so it may not join a batch of small ones
 	state atomic.Int32
 	done  chan struct{}
 	outs  []apply.Outcome // in the order of cs
@@ -169,9 +170,9 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	v := db.View()
 	defer v.Release()
 	if ceiling > 0 {
-		// Record a gap in the seqs up to now, which is above the ceiling. Do so
-		// even after a clean stop: this directory may be an older copy of the one
-		// from which readers have their cursors.
+		// Earlier runs may have assigned seqs that the store lacks, so record all seqs up to now as
+		// a gap. Do so even after a clean stop: this directory may be an older copy of the one from
+		// which clients got their cursors.
 		if err := m.SkipTo(&b, v, ck.Now()); err != nil {
 			return nil, err
 		}
@@ -219,7 +220,8 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 	} else if cost > 0 {
 		p.large = true
 		defer l.large.Release(cost)
-		defer fair.Lend(ctx)() // keep a processor free for the committer
+		// Other users wait while the committer applies a large proposal, so keep a processor free.
+		defer fair.Lend(ctx)()
 	}
 	if ctx.Err() == nil && l.commitDirectly(p) {
 		return p.outs, p.err

@@ -20,8 +20,8 @@ const ceilingAhead = time.Second
 
 // Keys of the node's partition. See docs/format/shard.md.
 const (
-	keyCeiling = "ceiling" // the ceiling, and a byte that is 1 after a clean stop
-	keyEntered = "entered" // copy of the values of keyCeiling and keyRun; see runMarkers
+	keyCeiling = "ceiling" // upper bound on seqs, then a byte that is 1 after a clean stop
+	keyEntered = "entered" // copy of the other two values; stale if journals missed writes
 	keyRun     = "run"     // number of the last start as a cluster node; core/raft writes it
 )
 
@@ -34,8 +34,8 @@ func TellAhead(ck *clock.Clock, logger *slog.Logger) {
 	})
 }
 
-// awaitCeiling waits after a crash until the clock has reached the stored ceiling. Otherwise
-// all writes until then would get the ceiling's timestamp. It gives up if the wall clock
+// awaitCeiling waits after a crash until the clock reaches ceiling, the stored upper bound on seqs.
+// Otherwise all writes until then would get the ceiling's timestamp. It gives up if the wall clock
 // stops or goes back, and takes at most five seconds, since ck.Time skips a longer lead.
 func awaitCeiling(ck *clock.Clock, ceiling clock.Seq) {
 	const step = 20 * time.Millisecond
@@ -66,7 +66,7 @@ func putCeiling(b *store.Batch, node store.Partition, s clock.Seq, clean byte, r
 	b.Put(node, []byte(keyEntered), slices.Concat(val, run))
 }
 
-// raiseCeiling adds a ceiling above used to b, and commits b durably.
+// raiseCeiling adds to b a new upper bound on seqs, ceilingAhead past used, and commits b durably.
 func (l *Local) raiseCeiling(b *store.Batch, used clock.Seq) error {
 	ceiling := ceilingAbove(used)
 	putCeiling(b, l.node, ceiling, 0, l.run)
@@ -79,8 +79,8 @@ func (l *Local) raiseCeiling(b *store.Batch, used clock.Seq) error {
 
 func ceilingAbove(used clock.Seq) clock.Seq { return clock.SeqAt(used.Time().Add(ceilingAhead)) }
 
-// ensureCeiling makes sure that the durable ceiling is above every seq that p may get.
-// It syncs only if the ceiling is too low, which renewCeiling prevents under load.
+// ensureCeiling makes sure that the ceiling, the durable upper bound on seqs, is above every seq
+// that p may get. It syncs only if the ceiling is too low, which renewCeiling prevents under load.
 func (l *Local) ensureCeiling(p *proposal) error {
 	for _, c := range p.cs {
 		l.maxSeq = max(l.maxSeq, c.Clock) + clock.Seq(len(c.Writes)+1)
@@ -92,8 +92,8 @@ func (l *Local) ensureCeiling(p *proposal) error {
 	return l.raiseCeiling(new(store.Batch), l.maxSeq)
 }
 
-// renewCeiling adds a higher ceiling to b if less than half of ceilingAhead remains.
-// It returns the new ceiling, which takes effect once b is durable, or else 0.
+// renewCeiling adds a higher ceiling (upper bound on seqs) to b if the current one is less than
+// ceilingAhead/2 away. It returns the new ceiling, which takes effect once b is durable, or else 0.
 func (l *Local) renewCeiling(b *store.Batch) clock.Seq {
 	half := clock.SeqAt(l.maxSeq.Time().Add(ceilingAhead / 2))
 	if half <= clock.Seq(l.ceiling.Load()) {

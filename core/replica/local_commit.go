@@ -10,9 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// batchesSyncing bounds the batches that are submitted to the store but not yet
-// durable. A higher limit would make batches smaller, and each costs a sync. The
-// order of direct commits also depends on the limit being 1.
+// batchesSyncing bounds the batches that are submitted to the store but not yet durable. A higher
+// limit would make batches smaller, and each costs a sync. commitDirectly also relies on the limit
+// being 1 to finish its batch in commit order.
 const batchesSyncing = 1
 
 // inflightBatch is a batch from when the committer opens it until the finisher completes it.
@@ -22,7 +22,7 @@ type inflightBatch struct {
 	proposals []*proposal
 	pending   *store.Pending
 	err       error     // set if the batch failed before it had a pending commit
-	ceiling   clock.Seq // takes effect once the batch is durable; 0 for no change
+	ceiling   clock.Seq // new upper bound on seqs that the batch stores; 0 for no change
 	began     time.Time // when the sync began; zero if the batch is not synced
 }
 
@@ -48,10 +48,10 @@ func (l *Local) commitLoop() {
 	}
 }
 
-// fill applies first and further queued proposals to the batch, until the batch is
-// full, or the queue is empty and a sync slot is free. It returns holding that
-// slot. Some commands need a batch of their own; see command.Command.Alone. A large
-// proposal does not join small ones, which would have to wait for it.
+// fill applies first and further queued proposals to the batch, until the batch is full, or the
+// queue is empty and l.syncSlots has room. It returns holding a sync slot, the right to submit a
+// batch. Commands for which Command.Alone is true get a batch of their own. A large proposal does
+// not join small ones, which would have to wait for it.
 func (l *Local) fill(f *inflightBatch, first *proposal) {
 	l.add(f, first)
 	bytes, hasSlot := first.size(), false
@@ -113,7 +113,7 @@ func (l *Local) add(f *inflightBatch, p *proposal) {
 		p.outs, f.err = l.machine.Apply(f.batch, f.view, p.cs)
 		l.audience.announce(p.cs, p.outs)
 	}
-	for i := range p.outs { // keep the clock after every acknowledged change, as a cluster does
+	for i := range p.outs { // advance the clock, so that it is never behind an acknowledged write
 		l.clock.Observe(p.outs[i].Seq)
 	}
 	l.stats.commands.Add(1)
@@ -185,8 +185,8 @@ func (l *Local) finish(f *inflightBatch) {
 	if err == nil && f.ceiling > 0 {
 		l.ceiling.Store(uint64(f.ceiling))
 	}
-	l.audienceMu.Lock() // before freeing the slot, so that batches are published in order
-	<-l.syncSlots       // frees this batch's slot; never blocks
+	l.audienceMu.Lock() // lock before the next batch can start, to publish batches in order
+	<-l.syncSlots       // lets the next batch be submitted; never blocks
 	if err == nil {
 		for _, p := range f.proposals {
 			l.audience.collect(p.cs, p.outs)
@@ -201,7 +201,7 @@ func (l *Local) finish(f *inflightBatch) {
 		if err != nil {
 			p.outs, p.err = nil, err
 		}
-		if p.done != nil { // nil in a direct commit, whose caller is this goroutine
+		if p.done != nil { // nil if the proposer runs finish itself, in commitDirectly
 			close(p.done)
 		}
 	}

@@ -56,8 +56,8 @@ func tryTake(tokens chan<- struct{}) bool {
 	}
 }
 
-// crashOnPanic ends the process, as a panic of the committer does. A request's handler would
-// recover, and leave the log with a half-applied batch and without its tokens.
+// crashOnPanic, when deferred, makes a panic in commitDirectly end the process. Otherwise the
+// request's handler would recover, and leave the log blocked with a half-applied batch.
 func (l *Local) crashOnPanic() {
 	if p := recover(); p != nil {
 		message := fmt.Sprintf("commit a batch: %v\n\n%s", p, debug.Stack())

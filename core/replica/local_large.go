@@ -14,7 +14,7 @@ import (
 const (
 	rowCost      = 256      // applying a row takes about as long as applying this many bytes
 	largeCost    = 32 << 10 // a proposal that costs more is large
-	maxLargeCost = 1 << 20  // total for large proposals in the queue; a costlier one enters alone
+	maxLargeCost = 1 << 20  // limit on the queued large proposals' total; each counts at most this
 )
 
 // admitLarge waits until the queue has room for p, if p is a large proposal of an ordinary user.

@@ -33,7 +33,7 @@ type Log interface {
 	ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error)
 	// Await waits until this node's readers see shard s up to seq. It fails if ctx ends first.
 	Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error
-	// Changes returns a number that grows as soon as a view shows changed rows of a shard. Rows
+	// Changes returns a counter that grows as soon as changed rows of shard s become visible. Rows
 	// that were read after a call are up to date for as long as it returns the same number.
 	Changes(s ident.ShardID) uint64
 	// Barrier waits until readers on this node see every write to the shards that

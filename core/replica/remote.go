@@ -12,9 +12,10 @@ import (
 type Remote interface {
 	// Enabled reports whether the other methods can be used.
 	Enabled() bool
-	// Propose is like Log.Propose.
+	// Propose runs Log.Propose for c on another node, which has a replica of c's shard.
 	Propose(ctx context.Context, c *command.Command) (apply.Outcome, error)
-	// ValidateReads is like apply.Machine.ValidateReads after a barrier.
+	// ValidateReads has another node check that the rows which the transaction own has read, listed
+	// in c, are unchanged. That node first catches up with all acknowledged writes.
 	ValidateReads(ctx context.Context, c *command.Command, own command.Tx) (apply.Outcome, error)
 }
 
@@ -39,9 +40,9 @@ type decisionRelay interface {
 	RelayDecision(ctx context.Context, c *command.Command) (_ apply.Outcome, ok bool)
 }
 
-// proposeDecision proposes d to the system shard. The local replica can do that
-// only over its own link to the leader, which may be down, so with relay, other
-// nodes are asked first. A decision may safely be repeated.
+// proposeDecision proposes d, a transaction's commit or abort, to the system shard. If relay is
+// set, it first asks other nodes to do so, because this node's own link to the shard's leader may
+// be down. A decision may safely be repeated.
 func (c *Coordinator) proposeDecision(ctx context.Context, d *command.Decide, relay bool) (
 	apply.Outcome, error,
 ) {

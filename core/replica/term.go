@@ -10,7 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
 
-// Termed is a Log that tags commands with a term of the system shard's leader; see As.
+// Termed is a Log that tags commands with the Raft term of the system shard's leader, so that
+// shards can refuse the commands of a deposed leader. Create one with As.
 type Termed struct {
 	Log
 	term    uint64

@@ -11,10 +11,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// ValidateReads checks that the rows which a transaction has read, listed as
-// command.Unchanged writes in cs, were not changed by any commit before the call. It proposes
-// nothing. It returns nil if all are unchanged, and otherwise outcomes with the refusal, as
-// Log.ProposeAll does. It ignores the intents of the transaction own. remote may be nil.
+// ValidateReads checks that the rows which the transaction own has read, listed in cs as
+// command.Unchanged writes, were not changed by any commit before the call. It proposes nothing,
+// and ignores own's uncommitted writes. It returns nil if all are unchanged, and otherwise one
+// outcome per command, one of which has the refusal. remote may be nil.
 func ValidateReads(ctx context.Context, db *store.DB, m *apply.Machine, log Log, remote Remote,
 	cs []*command.Command, own command.Tx,
 ) ([]apply.Outcome, error) {
@@ -47,12 +47,13 @@ func ValidateReads(ctx context.Context, db *store.DB, m *apply.Machine, log Log,
 	return nil, nil
 }
 
-// youngerWait bounds how long a transaction keeps its intents while it waits for younger ones.
+// youngerWait bounds how long a transaction that validates its reads waits for younger transactions
+// that are writing those rows. Its own writes stay locked meanwhile.
 const youngerWait = Patience / 3
 
-// validateHere validates a command's reads against this node's replica. Two
-// transactions that each read what the other writes would keep refusing each other,
-// so the older one waits for the younger one's intents instead.
+// validateHere checks on this node's replica that the rows which c has read are unchanged. Two
+// transactions that each read what the other writes would keep refusing each other, so the older
+// one waits for the younger one to finish instead.
 func validateHere(ctx context.Context, db *store.DB, m *apply.Machine, log Log,
 	c *command.Command, own command.Tx,
 ) (apply.Outcome, error) {
@@ -87,7 +88,8 @@ func refusal(n, i int, out apply.Outcome, err error) ([]apply.Outcome, error) {
 	return outs, nil
 }
 
-// withoutReads returns commands without their command.Unchanged writes.
+// withoutReads returns cs without the command.Unchanged entries, which only record rows that were
+// read. Commands that have nothing else are dropped.
 //
 // REQUIRES: the commands that only validate come last, so that the others keep their positions.
 func withoutReads(cs []*command.Command) []*command.Command {

@@ -57,7 +57,7 @@ func identityFields(c *fields.Codec, id *session.Identity) {
 	})
 }
 
-// timeField writes or reads a time. The zero time is an empty group.
+// timeField encodes or decodes *t, depending on c. The zero time is encoded with no fields.
 func timeField(c *fields.Codec, t *time.Time) {
 	fields.Group(c, func(c *fields.Codec) {
 		if t.IsZero() && !c.Reading() {

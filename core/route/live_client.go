@@ -16,14 +16,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// funcSubscribe opens a live query and streams its messages until it ends; its data
-// is that of funcRun, for one statement. funcMore requests more rows of it.
+// Names of calls between nodes. funcSubscribe opens a live query and streams its messages until it
+// ends; its data is the statement's text and parameters. funcMore requests more rows of it.
 const (
 	funcSubscribe = "subscribe"
 	funcMore      = "more"
 )
 
-// subscribeArgs are the arguments of funcSubscribe; see exec.Subscription.
+// subscribeArgs is the wire form of an exec.Subscription, for opening a live query on another node.
 type subscribeArgs struct {
 	requestArgs
 	Peer    string                `json:"peer,omitempty"` // the client's address and port
@@ -35,8 +35,8 @@ type subscribeArgs struct {
 	Untrusted bool `json:"untrusted,omitempty"`
 }
 
-// moreArgs are the arguments of funcMore, which means LoadOlder if Older is set,
-// and otherwise NextBatch.
+// moreArgs asks the node that serves a live query for more rows: for Older further rows of its
+// ORDER BY ... LIMIT window if that is set, and otherwise for the next batch of its snapshot.
 type moreArgs struct {
 	ID    ident.LiveID `json:"id"`
 	Older *int         `json:"older,omitempty"`
@@ -60,7 +60,6 @@ func subscribeCall(id session.Identity, sub *exec.Subscription) (
 	}, nil
 }
 
-// decodeSubscription is the inverse of subscribeCall.
 func decodeSubscription(c *remote.Call) (id session.Identity, sub exec.Subscription, err error) {
 	id, req, err := decodeRequest(c)
 	if err != nil {
@@ -104,7 +103,8 @@ func (r *Router) callSubscribe(
 	h := &messageDecoder{shared: &r.changes, state: decodingState{whole: sub.Whole}}
 	err = r.opts.Wire.Call(ctx, at, c, func(s *remote.Step) error {
 		switch {
-		case s.Error != nil && s.Value == nil: // serveSubscribe always sets Value
+		case s.Error != nil && s.Value == nil:
+			// serveSubscribe sets Value with every error, so the other node must lack that call.
 			remoteErr = errUnknownCall
 		case s.Error != nil:
 			remoteErr = detail.Decode(s.Error)
@@ -125,14 +125,14 @@ func (r *Router) callSubscribe(
 // messageOverhead is the bytes charged per queued message, on top of its encoding.
 const messageOverhead = 64
 
-// moreClient implements More with calls of funcMore.
+// moreClient requests more rows of a live query from the node that serves it.
 type moreClient struct {
 	r  *Router
 	at cluster.Node
 	id ident.LiveID
 }
 
-// moreTimeout bounds a call of funcMore. The rows arrive later, on the stream.
+// moreTimeout bounds a request for more rows of a remote live query. The rows arrive separately.
 const moreTimeout = 10 * time.Second
 
 func (m *moreClient) NextBatch() error { return m.ask(nil) }

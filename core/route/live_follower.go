@@ -20,21 +20,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// follower is a live query that outlives its source. If the source ends because its
-// shard has moved, or its table was altered or truncated, the follower opens a new
-// one, here or on another node, and resumes exactly after the last message that the
-// subscriber received. Reopening runs on a goroutine of the Router.
+// follower is a live query that outlives its source, the subscription that supplies its messages.
+// If the source ends because its shard has moved, or its table was altered or truncated, the
+// follower opens a new one, here or on another node, and resumes exactly after the last message
+// that the subscriber received. Reopening runs on a goroutine of the Router.
 type follower struct {
 	r         *Router
 	id        session.Identity
 	sub       exec.Subscription
 	localOnly bool // end, rather than go remote, if this node lacks the shard
 
-	memory memory.Account // charged for the request in sub
+	memory memory.Account // charged for the SQL text and parameters in sub
 
 	mu          sync.Mutex
-	source      live.Follower   // the latest: a hub's subscription, *stream or *livemerge.Query
-	columns     []result.Column // of the messages that Poll returned last
+	source      live.Follower   // supplies the messages: a local, remote or merged subscription
+	columns     []result.Column // describes the rows that Poll returned last
 	reopening   bool            // source has ended, and replaceSource is running
 	end         *live.Ended     // if set, Poll returns it instead of polling source
 	closeReason live.EndReason  // the argument of the first Close, or ""
@@ -44,9 +44,9 @@ type follower struct {
 
 var _ live.Follower = (*follower)(nil)
 
-// Subscribe opens a live query on this node or another that has its shard; see
-// exec.Executor.Subscribe. In a cluster, the query is reopened automatically even
-// without sub.GoesOn.
+// Subscribe opens a live query on this node, or on another that has its shard. The query is
+// reopened automatically after its shard moves or its table is altered or truncated. A standalone
+// server does that only if sub.GoesOn is set, or the query spans all of a user's groups.
 func (r *Router) Subscribe(ctx context.Context, id session.Identity, sub exec.Subscription) (
 	*live.Subscription, error,
 ) {
@@ -67,7 +67,9 @@ func (r *Router) follow(
 	if sub.After != nil {
 		columns = sub.After.Columns()
 	}
-	if sub.After != nil && sub.After.Via() != nil { // not from the local hub, so resume by position
+	if sub.After != nil && sub.After.Via() != nil {
+		// The hub can take over state only from its own subscriptions. If the predecessor is
+		// another kind, resume from the record of the messages that it has delivered.
 		known := sub.After.Known()
 		sub.After, sub.Known = nil, &known
 	}
@@ -95,9 +97,9 @@ const (
 	maxPauses = 10
 )
 
-// open opens a source, and retries after retryable errors. A first open has a
-// deadline in until, and retries only attempts on other nodes. A reopen passes the
-// zero time, and retries until ctx ends.
+// open opens the underlying subscription, and retries after retryable errors. The first open passes
+// a deadline in until, and retries only attempts on other nodes. A reopen passes the zero time, and
+// retries until ctx ends.
 func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.Time) (
 	live.Follower, error,
 ) {
@@ -118,8 +120,8 @@ func (f *follower) open(ctx context.Context, sub exec.Subscription, until time.T
 	}
 }
 
-// tryOpen makes one attempt to open a source, here if possible and otherwise on
-// another node. isRemote reports that it turned to another node.
+// tryOpen makes one attempt to open the underlying subscription, on this node if possible. isRemote
+// reports that the attempt went to another node.
 func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int) (
 	source live.Follower, isRemote bool, err error,
 ) {
@@ -132,9 +134,10 @@ func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int
 			return nil, false, err
 		}
 	}
-	if shard := f.likelyShard(id); !f.localOnly && f.r.stalled(shard) { // a local open would time out
+	// If the local replica has stopped receiving changes, opening the query here would time out.
+	if shard := f.likelyShard(id); !f.localOnly && f.r.stalled(shard) {
 		source, err = f.relay(ctx, &replica.Elsewhere{Shard: shard}, id, sub, tries)
-		if !fault.Is(err, fault.NotLeader) { // NotLeader may mean that likelyShard was wrong
+		if !fault.Is(err, fault.NotLeader) { // else the guessed shard may be wrong, so try here
 			return source, true, err
 		}
 	}
@@ -157,8 +160,8 @@ func (f *follower) tryOpen(ctx context.Context, sub exec.Subscription, tries int
 	return source, true, err
 }
 
-// mergeEnv returns the dependencies of a query over all groups. Each group gets
-// its own follower, and so moves between nodes independently of the others.
+// mergeEnv returns the dependencies of a live query that merges the rows of all of a user's groups.
+// Each group gets its own follower, and so moves between nodes independently of the others.
 func (f *follower) mergeEnv() livemerge.Env {
 	r := f.r
 	return livemerge.Env{
@@ -171,7 +174,8 @@ func (f *follower) mergeEnv() livemerge.Env {
 	}
 }
 
-// settled implements livemerge.Env.Settled.
+// settled calls Subscription.Settled on the local subscription that supplies s's messages. It
+// returns false if another node serves s, or s is being reopened.
 func settled(s *live.Subscription) (clock.Seq, bool) {
 	if f, ok := s.Via().(*follower); ok {
 		if here, ok := f.currentSource().(*live.Subscription); ok {
@@ -181,8 +185,8 @@ func settled(s *live.Subscription) (clock.Seq, bool) {
 	return 0, false
 }
 
-// liveness is a Places that detects when this node is cut off from the cluster, or
-// a replica has stopped receiving changes. core/engine.Engine implements it.
+// liveness is an optional interface of Options.Places. It detects that this node is cut off from
+// the cluster, or that a replica has stopped receiving changes. core/engine.Engine implements it.
 type liveness interface {
 	CutOff() error
 	Stalled(ident.NodeID, ident.ShardID) bool
@@ -257,7 +261,8 @@ func (f *follower) release() {
 	}
 }
 
-// Poll returns the source's messages, but hides an Ended that leads to a reopen.
+// Poll returns the underlying subscription's messages. If that ends and can be reopened, Poll
+// starts the reopening and omits the Ended message.
 func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, error) {
 	f.mu.Lock()
 	source, reopening, end := f.source, f.reopening, f.end
@@ -290,7 +295,7 @@ func (f *follower) Poll(ctx context.Context, most int) ([]live.Message, bool, er
 	return msgs, more, err
 }
 
-// handleEnd starts to replace a source that has ended with e, if the reason allows
+// handleEnd starts to reopen the live query after source has ended with e, if e's reason allows
 // that. Otherwise it returns the subscriber's last message and true.
 func (f *follower) handleEnd(source live.Follower, e live.Ended) (live.Ended, bool) {
 	changed := e.Reason == live.SchemaChanged || e.Reason == live.TableTruncated
@@ -312,8 +317,8 @@ func (f *follower) handleEnd(source live.Follower, e live.Ended) (live.Ended, bo
 	return e, false
 }
 
-// replaceSource opens a source that resumes where old ended, and installs it. On
-// failure it sets f.end.
+// replaceSource opens a subscription that resumes where old ended, and stores it in f.source. On
+// failure it sets f.end, so that the next Poll ends the live query.
 func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	known, sub := old.Known(), f.sub
 	sub.Known = &known
@@ -324,7 +329,7 @@ func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 	f.mu.Lock()
 	closed := f.closeReason
 	switch {
-	case closed != "": // Close has already set f.end
+	case closed != "": // closed during the reopen; Close has already set the final message
 	case err == nil:
 		f.source, f.reopening = source, false
 	default:
@@ -352,9 +357,9 @@ func (f *follower) replaceSource(old live.Follower, why live.EndReason) {
 // electionWait is enough for a shard to elect a leader and for other nodes to notice.
 const electionWait = 4 * time.Second
 
-// reopen opens the successor of old. Most queries wait for as long as their shard
-// is down, because their rows can't change meanwhile. A query over all groups would
-// silently miss changes on other shards, so it fails with a retryable error.
+// reopen opens the successor of old. Most queries wait for as long as their shard is down, because
+// their rows can't change meanwhile. A query over all of a user's groups would silently miss
+// changes on other shards, so it fails with a retryable error instead.
 func (f *follower) reopen(old live.Follower, sub exec.Subscription) (live.Follower, error) {
 	if sub.Known.Groups == "" && old.Info().User != ident.GroupID(f.id.User()).Owner() ||
 		f.r.opts.Wire == nil {
@@ -403,7 +408,7 @@ func (f *follower) Close(why live.EndReason) {
 	}
 }
 
-// currentSource returns the source, or nil while it is being replaced.
+// currentSource returns the underlying subscription, or nil while it is being reopened.
 func (f *follower) currentSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -413,7 +418,7 @@ func (f *follower) currentSource() live.Follower {
 	return f.source
 }
 
-// lastSource returns the latest source, even if it has ended.
+// lastSource returns the latest underlying subscription, even if it has ended.
 func (f *follower) lastSource() live.Follower {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -427,7 +432,7 @@ func (f *follower) Progress() (live.Progress, bool) {
 	return live.Progress{}, false
 }
 
-// NextBatch does nothing during a reopen, because the snapshot will restart.
+// NextBatch requests the snapshot's next batch, except during a reopen, which restarts it.
 func (f *follower) NextBatch() {
 	if s := f.currentSource(); s != nil {
 		s.NextBatch()

@@ -9,18 +9,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// freeRequestBytes is how much of a follower's request is not charged. The limits
-// on the number of subscriptions bound the total.
+// freeRequestBytes is how much of a live query's SQL text and parameters is not charged to the
+// memory budget. The limits on the number of subscriptions bound the uncharged total.
 const freeRequestBytes = 4 << 10
 
 func payerOf(id session.Identity) memory.Payer {
 	return memory.PayerOf(id.Caller, id.Role, id.Acting())
 }
 
-// chargeRequest charges for the request that f keeps to reopen the live query.
+// chargeRequest charges the memory budget for the SQL and parameters that f keeps for reopening.
 func (f *follower) chargeRequest(sub *exec.Subscription) error {
 	if sub.Of != "" && !f.localOnly {
-		return nil // one group's query shares the request of the merged query
+		return nil // a per-group subquery shares its parent's request, which is already charged
 	}
 	size := int64(len(sub.SQL)+len(sub.Namespace)+len(sub.Options.Groups)) +
 		livemerge.RowsSize([][]value.Value{sub.Params})
@@ -43,7 +43,7 @@ func messagesSize(msgs []live.Message) (size int64) {
 	return size
 }
 
-// endForMemory returns the Ended that replaces messages whose memory was refused.
+// endForMemory returns the message that ends a live query when the memory budget is exhausted.
 func endForMemory(err error) []live.Message {
 	return []live.Message{live.Ended{Reason: live.Failed, Err: err}}
 }

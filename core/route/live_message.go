@@ -26,7 +26,7 @@ type kind string
 
 const (
 	kindOpened   kind = "opened" // the live query is open; comes first
-	kindAsk      kind = "ask"    // check that the client is still connected
+	kindAsk      kind = "ask"    // asks the receiver to check that its client is still connected
 	kindAck      kind = "ack"
 	kindSchema   kind = "schema"
 	kindBatch    kind = "batch"
@@ -36,15 +36,15 @@ const (
 	kindEnded    kind = "ended"
 )
 
-// messageHeader is the wire form of a live.Message, without row values. Those
-// follow it: first Rows rows, then Old rows.
+// messageHeader is the wire form of a live.Message, without row values. Those follow the header:
+// first the new rows (Rows is their count), then the old rows (Old is their count).
 type messageHeader struct {
 	Kind kind
 	// Columns describes the rows. It is empty if unchanged since the previous message.
 	Columns []column
 	Rows    int
 
-	// Set for kindOpened, kindAck or kindSchema.
+	// The live query's identity and schema, in messages of kindOpened, kindAck or kindSchema.
 	Shard     ident.ShardID
 	ID        ident.LiveID
 	User      ident.UserID
@@ -55,12 +55,12 @@ type messageHeader struct {
 	Version   ident.SchemaVersion
 	BatchSize int
 
-	// Set for kindBatch.
+	// A snapshot batch's number (from 0), whether more follow, and its status, for kindBatch.
 	Num    int
 	More   bool
 	Status live.Status
 
-	// Set for kindChange.
+	// The fields of a row change (a live.Event), for kindChange.
 	Type       live.ChangeType
 	OldColumns []column
 	Old        int // number of old rows
@@ -70,14 +70,14 @@ type messageHeader struct {
 	Commit     bool
 	Step       bool
 
-	Seq    clock.Seq // the cursor, or a change's own seq
-	Groups string    // the cursor of a query over all groups
-	// Omitted is OmittedGroups of live.Ack and live.Progress.
+	Seq    clock.Seq // position to resume from or, for kindChange, the change's own seq
+	Groups string    // position to resume from, in a query over all of a user's groups
+	// Omitted is how many of the user's groups the query leaves out, due to Options.Groups.
 	Omitted int
-	// Regrouped is as in live.Progress.
+	// Regrouped reports that the set of groups that a multi-group query covers has changed.
 	Regrouped bool
-	Reason    string      // for kindChange, kindResync and kindEnded
-	Error     *wire.Error // for kindEnded
+	Reason    string      // why a row entered or left the result, or the query resynced or ended
+	Error     *wire.Error // the failure that ended the live query, if any
 }
 
 // messageEncoder encodes a live query's messages, and sends them to another node.
@@ -89,10 +89,10 @@ type messageEncoder struct {
 	memory  memory.Account  // charged for the messages being sent
 }
 
-// maxIdleBuffer is the largest buffer that is kept between two steps, in bytes.
+// maxIdleBuffer is the largest buffer that a messageEncoder keeps after a flush, in bytes.
 const maxIdleBuffer = 4 << 10
 
-// flush sends the buffered messages as one step.
+// flush sends the buffered messages to the other node as one chunk of the response.
 func (t *messageEncoder) flush() error {
 	data := t.data
 	if t.err != nil {
@@ -178,7 +178,7 @@ func (t *messageEncoder) describe(s *messageHeader, columns []result.Column) {
 	t.columns = columns
 }
 
-// messageDecoder decodes the steps that a messageEncoder sends.
+// messageDecoder decodes the live query messages that another node's messageEncoder sends.
 type messageDecoder struct {
 	shared  *sharedChanges // cache of decoded changes; may be nil
 	state   decodingState
@@ -186,7 +186,8 @@ type messageDecoder struct {
 	data    *serde.Values
 }
 
-// deliver passes a step's messages to l. of creates the More for Listener.Opened.
+// deliver decodes the messages in s, one chunk of a response, and passes them to l. When the query
+// opens, it calls of to create the handle with which l can request more rows.
 func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
 	var msgs []live.Message
 	for rest := s.Data; len(rest) > 0; {
@@ -207,7 +208,7 @@ func (h *messageDecoder) deliver(s *remote.Step, l Listener, of func(ident.LiveI
 	return nil
 }
 
-// decode appends one message to msgs, or calls l if it is kindOpened or kindAsk.
+// decode appends one decoded message to msgs. It passes control messages directly to l instead.
 func (h *messageDecoder) decode(
 	msgs []live.Message, message []byte, l Listener, of func(ident.LiveID) More,
 ) ([]live.Message, error) {

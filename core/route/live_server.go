@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxPollMessages is the most messages that one step of funcSubscribe carries.
+	// maxPollMessages is the most live query messages that are sent to another node in one chunk.
 	maxPollMessages = 32
 	// progressEvery is how often an idle subscriber is sent a newer cursor.
 	progressEvery = 10 * time.Second
@@ -80,7 +80,7 @@ func (t *messageEncoder) relay(
 ) error {
 	var refused error
 	err := Follow(ctx, source, wake, func(msgs []live.Message) error {
-		// The rows and their encoding stay in memory while the other node does not read.
+		// Charge twice: both the rows and their encoding stay in memory while the send blocks.
 		if refused = t.memory.Grow(2 * messagesSize(msgs)); refused != nil {
 			msgs = endForMemory(refused)
 		}
@@ -94,7 +94,7 @@ func (t *messageEncoder) relay(
 		return cmp.Or(t.flush(), refused)
 	})
 	if refused != nil && errors.Is(err, refused) {
-		return nil // the error was sent in the Ended message
+		return nil // the other node already got the memory error, in an Ended message
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func Follow(ctx context.Context, source *live.Subscription, wake <-chan struct{}
 	}
 }
 
-// serveMore handles funcMore.
+// serveMore handles another node's request for more rows of a live query that this node serves.
 func (r *Router) serveMore(_ context.Context, c *remote.Call, send func(*remote.Step) error) error {
 	var w moreArgs
 	if err := json.Unmarshal(c.Args, &w); err != nil {

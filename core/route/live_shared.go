@@ -26,8 +26,8 @@ var sharedChangeSeed = maphash.MakeSeed()
 // sharedChanges caches recently decoded changes. It is safe for concurrent use.
 type sharedChanges [sharedChangeSlots]atomic.Pointer[sharedChange]
 
-// sharedChange is an immutable cache entry: decoding message in the state before
-// yields event, and the state after.
+// sharedChange is an immutable cache entry. It records that a decoder in the state before turns
+// message into event, and is then in the state after.
 type sharedChange struct {
 	message string
 	before  decodingState
@@ -36,11 +36,11 @@ type sharedChange struct {
 	event   *live.Event
 }
 
-// decodingState is what a change's event depends on besides its message.
+// decodingState is the decoder state that affects which event a change message decodes to.
 type decodingState struct {
 	columns unique.Handle[string] // the current columns, encoded
-	// whole is exec.Subscription.Whole. Clients that differ in it can't share an
-	// event, because it caches only one encoding for clients.
+	// whole is set if the client wants whole rows instead of only appended text. Clients that
+	// differ in it can't share an event, because an event caches only one encoding for clients.
 	whole bool
 }
 

@@ -18,7 +18,7 @@ import (
 // Listener receives a live query's messages from the node that serves it. Its
 // methods are called from one goroutine.
 type Listener interface {
-	// Opened is called first. more requests further rows from that node.
+	// Opened is called first, once the query is open. more requests further rows of it.
 	Opened(i live.Info, s ident.ShardID, more More)
 	// Told delivers messages of size bytes in total. It blocks while the queue is full.
 	Told(size int, msgs ...live.Message)
@@ -26,22 +26,22 @@ type Listener interface {
 	Asked()
 }
 
-// More requests more rows of a live query from the node that serves it; see
-// live.Subscription.
+// More requests more rows of a live query from the node that serves it: the next batch of the
+// snapshot, or count further rows of an ORDER BY ... LIMIT window.
 type More interface {
 	NextBatch() error
 	LoadOlder(count int) error
 }
 
-// maxQueueBytes bounds a stream's queue, though an empty one accepts any size. The
-// rest waits on the serving node, whose policy for slow subscribers applies.
+// maxQueueBytes bounds the messages queued for a remote live query; an empty queue takes any size.
+// Further messages wait on the serving node, whose policy for slow subscribers applies.
 const maxQueueBytes = 64 << 10
 
-// stream is the local end of a live query that another node serves. It ends with
-// Moved if the call breaks off, so that its follower reopens the query.
+// stream is the local end of a live query that another node serves. If the connection breaks, it
+// ends with the reason Moved, which makes its owner f reopen the query.
 type stream struct {
 	f      *follower
-	ctx    context.Context // of the call that delivers the messages
+	ctx    context.Context // context of the call to the serving node
 	cancel context.CancelFunc
 	opened chan struct{} // closed once the query is open, or err is set
 	err    error
@@ -55,14 +55,13 @@ type stream struct {
 	queue       []live.Message
 	size        int // bytes added to queue since it was last empty
 	known       live.Known
-	columns     []result.Column // of the messages that Poll returned last
-	loadedOlder bool            // LoadOlder added rows that no cursor describes
+	columns     []result.Column // describes the rows that Poll returned last
+	loadedOlder bool            // LoadOlder added rows, so resuming needs a new snapshot
 	ended       bool            // the Ended message has been queued
 }
 
-// batchWithColumns is a queued batch with its columns. They can't be taken from an
-// earlier message: a resumed stream gets no Ack, and a Schema only if the table's
-// version changed.
+// batchWithColumns is a queued snapshot batch with its columns. They can't be taken from an earlier
+// message: a resumed query gets no Ack, and a Schema only if the table's version changed.
 type batchWithColumns struct {
 	live.Batch
 	columns []result.Column
@@ -138,7 +137,8 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 		s.queue = append(s.queue, msgs...)
 		if e, ok := msgs[len(msgs)-1].(live.Ended); ok {
 			s.ended = true
-			if e.Reason == live.ShuttingDown { // only the serving node stops, so reopen elsewhere
+			if e.Reason == live.ShuttingDown {
+				// Only the serving node is stopping. Report Moved, so that the query is reopened.
 				s.queue[len(s.queue)-1] = live.Ended{Reason: live.Moved, Cursor: e.Cursor}
 			}
 		}
@@ -149,7 +149,8 @@ func (s *stream) Told(size int, msgs ...live.Message) {
 	s.f.notify()
 }
 
-// end handles the end of the call, whose error is err.
+// end is called when the call to the serving node returns err. If the query had not opened, opening
+// fails. If it had not ended, end queues an Ended with the reason Moved, so that it is reopened.
 func (s *stream) end(err error) {
 	defer s.cancel()
 	select {
@@ -224,7 +225,7 @@ func (s *stream) Close(why live.EndReason) {
 	if first {
 		s.clearQueueLocked()
 		s.ended, s.queue = true, []live.Message{live.Ended{Reason: why}}
-	} else if n := len(s.queue); n > 0 { // keep only the Ended message
+	} else if n := len(s.queue); n > 0 { // already ended: drop all but the final Ended message
 		end := s.queue[n-1]
 		s.clearQueueLocked()
 		s.queue = []live.Message{end}

@@ -22,14 +22,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
-// funcRequest is the call that runs a request, or a part of one. Its data is the binary
-// requestArgs, and then each statement's text, parameter count and parameters.
+// funcRequest names the call that runs all or part of a request on another node. Its data is the
+// binary requestArgs, and then each statement's text, parameter count and parameters.
 const funcRequest = "request"
 
-// funcRun is funcRequest with arguments and results in JSON, for hosted sessions.
+// funcRun is the JSON form of funcRequest, for requests in a session that another node hosts.
 const funcRun = "run"
 
-// requestArgs are the arguments of funcRequest and funcRun; see exec.Request.
+// requestArgs is the wire form of an exec.Request and its caller's identity, without statements.
 type requestArgs struct {
 	Identity   session.Identity      `json:"identity"`
 	Remote     string                `json:"remote,omitempty"`
@@ -103,7 +103,7 @@ func idIndexes(req *exec.Request) (indexes []int) {
 	return indexes
 }
 
-// markIDs marks the parameters at indexes as ids again; see requestArgs.IDs.
+// markIDs restores the "user or group id" mark, which encoding drops, on the parameters at indexes.
 func markIDs(queries []exec.Query, indexes []int) {
 	n := 0
 	for _, q := range queries {
@@ -125,7 +125,6 @@ func appendQuery(dst []byte, sql string, params []value.Value) []byte {
 	return dst
 }
 
-// decodeRequest is the inverse of requestCall.
 func decodeRequest(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	a, queries, err := readArguments(c)
 	if err != nil {
@@ -192,8 +191,8 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 // a repeatable request can still go to another node.
 const bufferedResponseBytes = 1 << 20
 
-// call runs the request on n, and passes the results to the sink. It declines with
-// errUnknownCall if n lacks funcRequest.
+// call runs the request on node n, and passes the results to fw.sink. If n's release does not
+// support the call, it returns the outcome declined and errUnknownCall.
 func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) {
 	c, err := requestCall(funcRequest, fw.id, &fw.req)
 	if err != nil {
@@ -211,7 +210,7 @@ func (fw *forwarder) call(ctx context.Context, n cluster.Node) (outcome, error) 
 		case !ok:
 			return outcomeOf(false, a.callErr), whyLost(a.callErr)
 		case len(s.Data) == 0 && len(a.buffered) == 0 && s.Error != nil &&
-			s.Error.Code == fault.Unsupported: // a node that has funcRequest always sends data
+			s.Error.Code == fault.Unsupported: // current releases send data with every error
 			a.next()
 			return declined, errUnknownCall
 		}
@@ -272,13 +271,13 @@ type responseReader struct {
 	callErr  error // returned by Wire.Call; set once next has returned false
 	buffered []*remote.Step
 	next     func() (*remote.Step, bool)
-	header   stepHeader // of the current step
-	finalErr error      // the request's error, if the current step is the last
-	atEnd    bool       // the current step is the last
+	header   stepHeader // header of the current chunk
+	finalErr error      // the request's error, if the current chunk is the last
+	atEnd    bool       // the current chunk is the last of the response
 	data     *serde.Values
 }
 
-// step advances to the next step of the response.
+// step reads and decodes the next chunk of the response.
 func (a *responseReader) step() error {
 	var s *remote.Step
 	if len(a.buffered) > 0 {
@@ -318,8 +317,8 @@ func (a *responseReader) decode(s *remote.Step) (err error) {
 	return err
 }
 
-// updateProgress copies the last step's progress into p, if both exist. It returns
-// where the rest of the request must run, or nil if nothing was handed back.
+// updateProgress copies into p how far the other node got in a multi-statement request. It returns
+// where the remaining statements must run, or nil if there are none or p is nil.
 func (a *responseReader) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
 	if p != nil && a.header.Progress != nil {
 		*p = *a.header.Progress
@@ -335,7 +334,7 @@ func (a *responseReader) deliver(sink exec.Sink) error {
 			return err
 		}
 		head := a.header.Result
-		if head == nil { // rows that the sink left unread, or the final step
+		if head == nil { // this chunk has only rows that sink skipped, or ends the response
 			continue
 		}
 		res := head.result()

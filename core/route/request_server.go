@@ -30,18 +30,18 @@ import (
 type stepHeader struct {
 	Result    *resultHeader `json:"result,omitempty"`
 	Last      bool          `json:"last,omitempty"`      // the result has no further rows
-	Untouched bool          `json:"untouched,omitempty"` // with an error: no statement ran
+	Untouched bool          `json:"untouched,omitempty"` // the request failed before anything ran
 
-	// Elsewhere, set with Untouched, is where the statement must run instead.
+	// Elsewhere names the shard or node that the request needs, if this node could not run it.
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
 
 	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // the error's MySQL number
 	MySQLMessage string            `json:"mysql_message,omitempty"`
 
-	Progress *sessionwire.Progress `json:"progress,omitempty"` // set in the last step
-	Session  *sessionReply         `json:"session,omitempty"`  // likewise, in a hosted session
+	Progress *sessionwire.Progress `json:"progress,omitempty"` // next statement to run; sent last
+	Session  *sessionReply         `json:"session,omitempty"`  // hosted session's state; sent last
 
-	// Warnings, set with Last, are those that arose while the rows were read.
+	// Warnings arose while the result's rows were read. They are sent with its last rows.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -124,21 +124,20 @@ var kinds = sync.OnceValue(func() map[string]dialect.Kind {
 	return all
 })
 
-// stepBytes is the amount of row data at which a step is sent.
+// stepBytes is the amount of buffered row data at which a chunk of a response is sent.
 const stepBytes = 32 << 10
 
-// responseWriter encodes results as the steps of a response. It holds back the
-// latest step, so that the end of the request can share it.
+// responseWriter encodes results as the steps (chunks) of a response. It delays sending the latest
+// step, so that the request's final status can be sent in the same step.
 type responseWriter struct {
 	send    func(*remote.Step) error
 	binary  bool // the call is funcRequest, not its JSON form
 	header  stepHeader
 	data    []byte
 	pending bool   // header and data have not been sent yet
-	step    []byte // buffer for encoding a binary step
+	step    []byte // buffer for encoding a chunk in the binary format
 }
 
-// responseWriters pools writers, to reuse their buffers.
 var responseWriters = sync.Pool{New: func() any { return new(responseWriter) }}
 
 func (s *responseWriter) release() {
@@ -148,7 +147,7 @@ func (s *responseWriter) release() {
 	}
 }
 
-// flush stores the pending header and data in end, and sends it.
+// flush encodes the buffered header and row data into end, a chunk of the response, and sends it.
 func (s *responseWriter) flush(end *remote.Step) error {
 	if err := s.encode(end); err != nil {
 		return fault.Wrap(fault.Internal, err, "respond to another node")
@@ -173,8 +172,8 @@ func (s *responseWriter) encode(step *remote.Step) (err error) {
 	return err
 }
 
-// noteMySQLNumber adds an error's MySQL number and message to the last step, unless they are the
-// defaults.
+// noteMySQLNumber adds err's MySQL error number and message to the response's final chunk, unless
+// the receiver can derive them from the error itself.
 func (s *responseWriter) noteMySQLNumber(err error) {
 	e := fault.From(err)
 	if e == nil || e.MySQL() == e.Code.MySQL() && e.MySQLMessage() == e.Message {
@@ -184,7 +183,7 @@ func (s *responseWriter) noteMySQLNumber(err error) {
 	last.MySQL, last.MySQLMessage = e.MySQL(), e.MySQLMessage()
 }
 
-// lastHeader returns the pending step's header, and starts a step if there is none.
+// lastHeader returns the header of the response's unsent chunk, and starts one if there is none.
 func (s *responseWriter) lastHeader() *stepHeader {
 	if !s.pending {
 		s.header, s.data, s.pending = stepHeader{}, s.data[:0], true
@@ -224,10 +223,10 @@ func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
 }
 
 const (
-	// reservedSlots is how many requests operators may run on top of Options.AtOnce.
+	// reservedSlots is how many forwarded requests of administrators may exceed Options.AtOnce.
 	reservedSlots = 16
-	// slotWait is how long a forwarded request waits for a slot. After that, its
-	// sender tries the other replicas, and then this node again.
+	// slotWait is how long a forwarded request waits while Options.AtOnce others are running. After
+	// that, its sender tries the other replicas, and then this node again.
 	slotWait = time.Second
 )
 
@@ -235,8 +234,8 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 	"forwarded requests (limits.requests_in_flight, shared between users); send fewer at once, or "+
 	"try again")
 
-// serveRequest handles funcRequest. It runs statements until one needs another
-// node, and hands the rest back. It never forwards, so requests can't loop.
+// serveRequest runs a request that another node forwarded. If a statement needs a different node,
+// it stops and tells the sender where to continue. It never forwards, so requests can't loop.
 func (r *Router) serveRequest(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {

@@ -47,7 +47,7 @@ type Here interface {
 	Joined(u ident.UserID) (map[ident.GroupID]time.Time, error)
 }
 
-// refusalCounter is a Here whose metrics also count requests that no node ran.
+// refusalCounter is an optional interface of Options.Here, which counts requests that no node ran.
 type refusalCounter interface{ Refuse(fault.Code) }
 
 var _ refusalCounter = (*exec.Executor)(nil)
@@ -81,12 +81,12 @@ type Options struct {
 	Places Places
 	Nodes  *remote.Nodes // receives the calls of other nodes; nil accepts none
 	Wire   remote.Wire   // sends calls to other nodes; nil on a standalone server
-	Former Former        // for nodes of release 0.1; the server leaves it nil
+	Former Former        // client for nodes of release 0.1; the server leaves it nil
 	Shards int           // number of user shards; used only if DB is nil
-	Groups int           // limit on groups in a query over ns.groups.t; default 1000
+	Groups int           // most groups that one live query may span; default 1000
 	// DB supplies the current mapping of owners to shards. store.DB implements it.
 	DB interface{ Layout() keyspace.Layout }
-	// Inbox ranks the groups of a user who has more than Groups; nil prefers the oldest.
+	// Inbox picks a live query's groups if its user has more than Groups; nil picks the oldest.
 	Inbox *inbox.Inspector
 	// Timeout is how long to look for a node that accepts a request; default 10s.
 	Timeout time.Duration
@@ -109,7 +109,7 @@ type Router struct {
 
 	ctx     context.Context // parent of remote live queries and sessions; ends with Close
 	cancel  context.CancelFunc
-	serving context.Context // parent of those that this node serves; ends with Leave
+	serving context.Context // parent of live queries served to other nodes; ends with Leave
 	leave   context.CancelFunc
 	served  sync.Map // ident.LiveID to *live.Subscription, served to other nodes
 
@@ -199,11 +199,10 @@ func (r *Router) Sent() cluster.Sent {
 //     its writes are deduplicated. Any other lost request fails at once, with an
 //     error saying that it may have taken effect.
 //
-// Run never retries an error that a node returned as the request's result, or a
-// response that sink has begun to receive. It gives up after Options.Timeout, which
-// does not interrupt a running call. That time restarts when a script makes
-// progress, or when a round takes over half of it and is then declined. A request
-// for one particular node gets a single attempt.
+// Run never retries an error that a node returned as the request's result, or a response that sink
+// has begun to receive. It gives up after Options.Timeout, which does not interrupt a running call.
+// That time restarts when a script makes progress, or when a round takes over half of it and is
+// then declined. A request for one particular node gets a single attempt.
 func (r *Router) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) error {
@@ -211,9 +210,10 @@ func (r *Router) Run(
 		return r.opts.Here.Run(ctx, id, req, sink)
 	}
 	var err error
-	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session already tried this node
+	if p := req.Progress; p != nil && p.Elsewhere != nil {
+		// The caller's session has already tried this node, and found that it needs another one.
 		err, p.Elsewhere = p.Elsewhere, nil
-	} else if p == nil && req.Session == nil { // a session forwards its own requests
+	} else if p == nil && req.Session == nil { // not in a session, which does its own forwarding
 		req.Progress = new(sessionwire.Progress)
 		err = r.runAroundBrokenLink(ctx, id, &req, sink)
 	} else {
@@ -224,7 +224,8 @@ func (r *Router) Run(
 		return err
 	}
 	switch lease := readset.LeaseOf(ctx); {
-	case lease != nil && lease.Shard == e.Shard: // this node lost the lease's shard
+	case lease != nil && lease.Shard == e.Shard:
+		// The shard with the caller's lease row has left this node, so the lease is lost.
 		return r.unanswered(readset.ErrLeaseLost)
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
 		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and a statement in a transaction "+
@@ -237,20 +238,20 @@ func (r *Router) Run(
 		e = elsewhere(err)
 	}
 	if err != nil && fw.resultsBefore() > 0 && fault.From(err).Statement == 0 {
-		return fault.From(err).At(fw.resultsBefore()+1, 0) // the statements before it have run
+		// The earlier statements have run, so attribute the error to the first one that has not.
+		return fault.From(err).At(fw.resultsBefore()+1, 0)
 	}
 	return err
 }
 
-// detourFinder is a Wire that can route around a broken link. Detour returns a node
-// that reaches the needed leaders if this node can't, and otherwise 0.
+// detourFinder is an optional interface of Options.Wire. If this node can't reach the leaders of
+// the given shards, Detour returns a node that can. Otherwise it returns 0.
 type detourFinder interface {
 	Detour(user, shared ident.ShardID) ident.NodeID
 }
 
-// runAroundBrokenLink is Here.Run, except that if this node can't reach a leader
-// that a user's or group's request may need, it first offers the request once to a
-// node that can.
+// runAroundBrokenLink runs a request on this node. But if this node can't reach the leader of a
+// shard that the request may need, it first offers the request once to a node that can.
 func (r *Router) runAroundBrokenLink(
 	ctx context.Context, id session.Identity, req *exec.Request, sink exec.Sink,
 ) error {
@@ -294,7 +295,7 @@ func elsewhere(err error) *replica.Elsewhere {
 	return e
 }
 
-// roundPause is the pause between two rounds of forwarder.run.
+// roundPause is the pause before a request that no node accepted is offered to all of them again.
 const roundPause = 100 * time.Millisecond
 
 // outcome is the result of offering a request to another node. It gives the
@@ -303,9 +304,9 @@ type outcome int
 
 const (
 	finished   outcome = iota // the request is over; the error, or nil, is its result
-	handedBack                // some statements ran; the error locates the next one
-	declined                  // nothing ran: the node refused, as a former leader does
-	overloaded                // nothing ran: the node has no free slot
+	handedBack                // some statements ran; the error says where the rest must run
+	declined                  // nothing ran: the node refused, e.g. as it no longer leads
+	overloaded                // nothing ran: the node is at its limit of concurrent requests
 	unreached                 // nothing ran: the request did not arrive
 	lost                      // the node stopped responding, and may have run the request
 )
@@ -338,8 +339,8 @@ type forwarder struct {
 
 	delivered int   // number of results passed to sink, on all nodes so far
 	sinkErr   error // returned by sink; it ends the request
-	// neededShard is the shard that a declining node named in place of the
-	// requested one, or 0.
+	// neededShard is the shard that the request really needs, according to a node that refused it
+	// because fw.req.Shard named another. It is 0 if no node has reported one.
 	neededShard ident.ShardID
 }
 
@@ -355,11 +356,13 @@ func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
 		switch result, err := fw.tryAll(ctx, e); result {
 		case finished:
 			return err
-		case handedBack: // the next statement may belong on this node
+		case handedBack: // the other node ran only some statements; try the rest here first
 			fw.req.Shard = 0
 			return fw.r.opts.Here.Run(ctx, fw.id, fw.req, fw.sink)
 		case declined:
-			if time.Since(began) > timeout/2 { // the node first waited, such as for a job
+			if time.Since(began) > timeout/2 {
+				// The other node held the request for long before refusing it, for example while it
+				// waited for a job. That was not a search for a node, so restart the timeout.
 				until = time.Now().Add(timeout)
 			}
 		case overloaded, unreached, lost:
@@ -381,9 +384,9 @@ func (fw *forwarder) run(ctx context.Context, e *replica.Elsewhere) error {
 		if time.Now().After(until) {
 			return fw.r.unanswered(fw.gaveUp(e, last))
 		}
-		// The statement may need a shard other than its user's, which the nodes that
-		// declined lack. Release 0.3 does not report that shard, so every second round
-		// names the shared shard, which makes this node plan the statement and find it.
+		// The statement may need a shard other than its user's, which the nodes that refused it
+		// lack. Nodes of release 0.3 don't report which. So every second round names the shard of
+		// the SHARED tables, which makes this node plan the statement and find the needed shard.
 		fw.req.Shard, fw.neededShard = fw.neededShard, 0
 		if fw.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&fw.req) {
 			fw.req.Shard = fw.r.layout().Shared()
@@ -403,7 +406,8 @@ func (fw *forwarder) resultsBefore() int {
 	return nextStatement(&fw.req)
 }
 
-// gaveUp is GaveUp, plus a warning if a lost node may have committed the write.
+// gaveUp returns the error for a request that no node accepted in time. If a node stopped
+// responding and may have committed the write, the error says to reuse the request id.
 func (fw *forwarder) gaveUp(e *replica.Elsewhere, last error) error {
 	err := GaveUp(fw.r.opts.Places, fw.r.opts.Timeout, e, last)
 	if !fw.req.Retry || fw.req.RequestID == "" {
@@ -433,12 +437,12 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 		e.Shard, timeout, last)
 }
 
-// tryAll offers the request to each candidate for e in turn. It returns the last
-// node's outcome, or declined if there is no candidate. A lost request that is
-// unsafe to repeat is finished, with an error.
+// tryAll offers the request in turn to each node that may serve e. It returns the last node's
+// outcome, or declined if there is no such node. If a node stops responding and the request is
+// unsafe to repeat, it returns finished and an error.
 func (fw *forwarder) tryAll(ctx context.Context, e *replica.Elsewhere) (result outcome, err error) {
 	result = declined
-	if readset.LeaseOf(ctx) != nil { // another node could not check the lease
+	if readset.LeaseOf(ctx) != nil { // only this node can check the caller's lease row
 		return result, nil
 	}
 	if fw.req.Shard = 0; !e.Leader && e.Node == 0 {
@@ -477,7 +481,7 @@ func (fw *forwarder) tryNode(ctx context.Context, n cluster.Node) (outcome, erro
 	switch {
 	case result != declined || !errors.Is(err, errUnknownCall):
 		return result, err
-	case fw.req.Progress.IsPart(): // an old node would run all statements
+	case fw.req.Progress.IsPart(): // an old node would ignore Progress and run every statement
 		return finished, err
 	case fw.r.opts.Former == nil:
 		return declined, err
@@ -521,7 +525,7 @@ func Candidates(p Places, e *replica.Elsewhere) []cluster.Node {
 	}
 	leader, _ := p.Leader(e.Shard)
 	nodes := slices.Clone(p.Holders(e.Shard))
-	// Without a replica, this node's idea of the leader may be stale, so try them all.
+	// If this node has no replica, its record of the leader may be stale, so keep all replicas.
 	_, holds := cluster.Find(nodes, p.NodeID())
 	return slices.DeleteFunc(nodes, func(n cluster.Node) bool {
 		return n.ID == p.NodeID() || e.Leader && holds && n.ID != leader

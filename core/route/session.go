@@ -27,9 +27,11 @@ import (
 // as the call of funcSession, so its transaction and locks end as soon as the
 // client or its node goes away, without leases.
 const (
-	funcSession          = "session"
-	funcRunInSession     = "run_in_session"
-	funcRunPartInSession = "run_part_in_session" // separate, as release 0.3 would run all parts
+	funcSession      = "session"
+	funcRunInSession = "run_in_session"
+	// funcRunPartInSession runs only some statements of a request. It has its own name because
+	// release 0.3 would ignore that restriction and run them all.
+	funcRunPartInSession = "run_part_in_session"
 	funcInterrupt        = "interrupt_in_session"
 )
 
@@ -38,7 +40,7 @@ const maxHostedSessions = 50_000
 
 var _ exec.SessionRouter = (*Router)(nil)
 
-// sessionOpener is a Here that can create sessions.
+// sessionOpener is an optional interface of Options.Here, needed to host other nodes' sessions.
 type sessionOpener interface{ NewSession() *exec.Session }
 
 // mysqlSession is a result.MySQLSession with its variables encoded.
@@ -74,8 +76,8 @@ func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
 	return out, nil
 }
 
-// sessionRequest holds the arguments of funcRunInSession. funcInterrupt uses only
-// Session and Number.
+// sessionRequest identifies a hosted session, and carries a request to run in it. A call that
+// cancels a request (funcInterrupt) sets only Session and Number.
 type sessionRequest struct {
 	Session string               `json:"session"`
 	Number  uint64               `json:"number,omitempty"` // counts the session's requests from 1
@@ -83,7 +85,7 @@ type sessionRequest struct {
 	Request json.RawMessage      `json:"request"` // requestArgs in JSON
 }
 
-// sessionReply is part of the last step of a response to funcRunInSession.
+// sessionReply is a hosted session's state after a request. It is sent at the end of the response.
 type sessionReply struct {
 	sessionwire.State
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
@@ -91,7 +93,7 @@ type sessionReply struct {
 
 // hostedSession is a session of this node that another node uses.
 type hostedSession struct {
-	life    context.Context // ends with the call of funcSession
+	life    context.Context // ends when the other node closes the session or disconnects
 	mu      sync.Mutex      // held while a request runs, and while the session is closed
 	session *exec.Session
 
@@ -128,9 +130,9 @@ func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*rem
 	return nil
 }
 
-// runInSession handles funcRunInSession, one request per session at a time. It
-// takes none of the router's slots: statements that wait for a lock could use them
-// up, and block the COMMIT that they wait for.
+// runInSession runs another node's request in a session that this node hosts, one at a time per
+// session. Options.AtOnce does not apply: statements that wait for a lock could use up that limit,
+// and block the COMMIT that they wait for.
 func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
 	var args sessionRequest
@@ -180,7 +182,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
-// Replicas implements exec.SessionRouter.
+// Replicas returns the nodes that have a replica of shard, in the order to try them.
 func (r *Router) Replicas(shard ident.ShardID) (nodes []ident.NodeID) {
 	for _, n := range r.opts.Places.Holders(shard) {
 		nodes = append(nodes, n.ID)
@@ -197,7 +199,7 @@ type remoteSession struct {
 	sent   uint64             // the number of its latest request
 }
 
-// OpenSession implements exec.SessionRouter.
+// OpenSession opens a session on another node. The caller must close it.
 func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.RemoteSession, error) {
 	nodes := Candidates(r.opts.Places, &replica.Elsewhere{Node: node})
 	if len(nodes) == 0 || r.opts.Wire == nil {
@@ -282,7 +284,7 @@ func (s *remoteSession) Run(
 	case err == nil:
 		err = sinkErr
 	case ctx.Err() != nil && fault.Is(err, fault.Cancelled):
-		err = ctx.Err() // the host can't distinguish a timeout from a cancellation
+		err = ctx.Err() // the host reports any interrupt as cancelled, even for a timeout
 	}
 	return reply.State, err
 }

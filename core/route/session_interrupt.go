@@ -10,10 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
-// A request in a hosted session is cancelled by a second call, not by dropping its
-// own call. Its response ends with the session's state, without which the session
-// would have to be closed: KILL QUERY or max_execution_time would cost the
-// transaction and all locks.
+// A request in a hosted session is cancelled by a second call, not by dropping its own call. Its
+// response ends with the session's state, without which the session would have to be closed: KILL
+// QUERY or max_execution_time would cost the transaction and all locks.
 
 // interruptTime is how long the response may take after a request was cancelled.
 const interruptTime = 2 * time.Second
@@ -27,7 +26,8 @@ type interrupts struct {
 	cancel    context.CancelFunc // cancels the request with the number in running
 }
 
-// begin returns a context that interrupt(number) cancels, even if that came first.
+// begin registers the request with the given number as running, and returns its context. That is
+// already cancelled if the request's cancellation arrived first.
 func (in *interrupts) begin(ctx context.Context, number uint64) (
 	context.Context, context.CancelFunc,
 ) {
@@ -78,7 +78,8 @@ func (s *remoteSession) interruptible(ctx context.Context) (_ context.Context, e
 		defer cancel()
 		grace, stop := context.WithTimeout(callCtx, interruptTime)
 		defer stop()
-		if s.interrupt(grace, number) == nil { // otherwise only dropping the call stops the request
+		// Give the host time to respond. If the interrupt failed, drop the call at once instead.
+		if s.interrupt(grace, number) == nil {
 			<-grace.Done()
 		}
 	})
