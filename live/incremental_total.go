@@ -9,14 +9,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// maxPartials bounds the partial aggregates that are stored for a total. They take memory, and
-// each update combines them all.
+// maxPartials limits the partial aggregates that are stored for one aggregate over a join. They
+// take memory, and each update combines them all.
 const maxPartials = 2048
 
-// total is the state of a query with a [predicate.Total], apart from its partial aggregates.
+// total is the state, apart from partial aggregates, of a query that aggregates a whole join.
 type total struct {
 	rerun          // builds the result's only row
-	row   []*entry // that row, as maintain returns it
+	row   []*entry // the result's only row, in the form that maintain returns
 	// unsplit is set once the partial aggregates were dropped, because they were too
 	// many or failed. The whole statement then runs after each relevant change.
 	unsplit bool
@@ -28,8 +28,8 @@ func partialQuery(q *predicate.Query) *predicate.Query {
 	return &partial
 }
 
-// maintainTotal returns the only row of a query with a [predicate.Total]. It updates
-// the partial aggregates and combines them, or else runs the whole statement.
+// maintainTotal returns the only row of a query that aggregates a whole join. It updates the
+// partial aggregates and combines them, or else runs the whole statement.
 func (m *incremental) maintainTotal(
 	ctx context.Context, rr *resultRead, since clock.Seq,
 ) ([]*entry, error) {
@@ -41,8 +41,8 @@ func (m *incremental) maintainTotal(
 		if errors.Is(err, errLargeRow) {
 			return nil, err
 		}
-		// The partial aggregates may exceed a limit that the total does not, so run the
-		// statement instead. Any other error will recur in that run.
+		// The partial aggregates failed or are too many. Drop them and run the whole statement,
+		// which may stay within the limits. Any other error will recur in that run.
 		m.rows, m.total.unsplit = nil, true
 	} else {
 		dirty, ok, err := m.findDirtyKeys(ctx, rr, since)

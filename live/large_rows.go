@@ -13,10 +13,9 @@ import (
 // message from history, all of them would hold it at once. Charging them for the memory is
 // not enough, since a brief shortage would then end well-behaved subscriptions.
 //
-// So only a few reads work on large rows at a time, and at most one per user. A
-// row's size is known only once it is loaded. A read that finds no free slot then
-// gives up, waits for one while it holds nothing else, and starts again. A read
-// that expects large rows takes the slot beforehand.
+// So only a few reads work on large rows at a time, and at most one per user. A row's size is known
+// only once it is loaded. A read that finds no free slot then gives up, waits for one while it
+// holds nothing else, and starts again. A read that expects large rows takes the slot beforehand.
 
 const (
 	largeRowBytes = 128 << 10
@@ -25,10 +24,9 @@ const (
 
 var errLargeRow = errors.New("live: no slot for large rows is free")
 
-// largeRowClaim is a subscription's state for acquiring one of the hub's slots
-// for reading large rows.
+// largeRowClaim is a subscription's state for the semaphore that limits reads of large rows.
 type largeRowClaim struct {
-	slot fair.Slot // only the poller uses it
+	slot fair.Slot // the semaphore slot, if held; only the polling goroutine uses it
 	// expected is set if the next read is likely to need a slot: the last read found
 	// a large row, or Publish left one to be read from history.
 	expected atomic.Bool
@@ -36,8 +34,8 @@ type largeRowClaim struct {
 
 func isLarge(c *Change) bool { return payloadSize(c.Old)+payloadSize(c.New) > largeRowBytes }
 
-// withLargeRows calls read. If that fails with errLargeRow, it waits for one of the
-// slots for reading large rows, and calls read again.
+// withLargeRows calls read. Only a few reads may hold a large row at once, so if read fails with
+// errLargeRow, it waits until s may do so and calls read again.
 func (s *Subscription) withLargeRows(ctx context.Context, read func() error) (err error) {
 	c := &s.largeRows
 	defer c.slot.Release()
@@ -53,8 +51,8 @@ func (s *Subscription) withLargeRows(ctx context.Context, read func() error) (er
 	return read()
 }
 
-// admitLargeRow takes a large-row slot for s without waiting, unless s has one.
-// It returns errLargeRow if none is free.
+// admitLargeRow makes s one of the few subscriptions that may hold a large row in memory at once.
+// It does not wait, and returns errLargeRow if the limit has been reached.
 func (s *Subscription) admitLargeRow() error {
 	c := &s.largeRows
 	if c.expected.Store(true); !c.slot.Held() {

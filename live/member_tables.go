@@ -17,7 +17,7 @@ import (
 // advanced. They identify no state of the store, so a resumed subscription always gets a Resync.
 
 type memberChanges struct {
-	all   bool // any member may have changed: they are unknown or too many
+	all   bool // treat every member as changed, because the ids are unknown or too many
 	users map[ident.UserID]struct{}
 }
 
@@ -63,8 +63,8 @@ func (r *materializedResult) touchLocked(applied clock.Seq) {
 	r.touched = max(r.touched, applied)
 }
 
-// takeMemberChanges returns and clears the pending member changes. Call it before
-// opening the view for an update, so that the view includes them.
+// takeMemberChanges returns and clears the set of group members whose rows have changed. Call it
+// before opening the store view for an update, so that the view includes those changes.
 func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	if !readsMembers(r.query) {
 		return changes
@@ -75,14 +75,16 @@ func (r *materializedResult) takeMemberChanges() (changes memberChanges) {
 	return changes
 }
 
-// nextSeq returns the seq for the version that was computed from rr: that of the
-// view, or the result's own for a query over members' tables.
+// nextSeq returns the seq for the version that was computed from rr. That is the seq of rr's view,
+// except that a query over members' tables numbers its versions itself.
 func (r *materializedResult) nextSeq(rr *resultRead) clock.Seq {
 	if !readsMembers(r.query) {
 		return rr.applied
 	}
 	seq := rr.applied
-	if !rr.members.empty() { // a Progress message may have carried the shard's seq already
+	// A member's change does not advance this shard's seq, which a Progress message may already
+	// have reported. The new version needs a higher one.
+	if !rr.members.empty() {
 		seq++
 	}
 	r.ownSeq = max(seq, r.ownSeq+1, r.touchedBefore)
@@ -97,8 +99,8 @@ func (r *materializedResult) keepTouchedLocked() {
 	}
 }
 
-// addMemberKeys adds the ids of the changed members to the dirty keys. It returns
-// false if the whole query must be run instead.
+// addMemberKeys adds the ids of the changed group members to the keys whose result rows must be
+// recomputed. It returns false if the whole query must be run instead.
 func (m *incremental) addMemberKeys(dirty *dirtyKeys, changes memberChanges) bool {
 	if changes.empty() {
 		return true

@@ -26,9 +26,8 @@ func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) 
 	}
 }
 
-// RecheckMember ends those of a member's subscriptions that a new role no longer allows, and
-// re-evaluates those whose rows may depend on the role. The role must already be in the published
-// view.
+// RecheckMember ends a member's subscriptions that a new role no longer allows, and re-evaluates
+// those whose rows may depend on the role. The role must already be in the published view.
 func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
 	for _, sub := range h.subscriptionsOfMember(s, group, member) {
 		if sub.Settle() && sub.resultSub != nil {
@@ -95,8 +94,8 @@ func (s *Subscription) Settle() bool {
 	return false
 }
 
-// sharesGroupResult reports whether other members of a group may update the subscription's
-// incremental result.
+// sharesGroupResult reports whether s shares an incrementally updated result with other members of
+// a group, so that their polls may update it too.
 func (s *Subscription) sharesGroupResult() bool {
 	return s.resultSub != nil && s.resultSub.ownRerun != nil && s.resultSub.ownRerun.Incremental != nil
 }
@@ -120,21 +119,19 @@ func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 	return s.mayResume(cursor)
 }
 
-// Regroup notifies a user's subscriptions over all groups that the user has joined or
-// left a group.
+// Regroup notifies a user's subscriptions over all groups that the user has joined or left a group.
 //
 // The membership change must already be in the published view.
 func (h *Hub) Regroup(s ident.ShardID, user ident.UserID) {
-	// Such a subscription is registered under a group with the user's own id.
+	// A subscription over all of a user's groups is registered under a group with the user's id.
 	for _, s := range h.subscriptionsOfMember(s, ident.GroupID(user).Owner(), "") {
 		s.regroup.Store(true)
 		s.notify()
 	}
 }
 
-// OfGroups reports whether the subscription is a query over all groups; see [Spec].
+// OfGroups reports whether the subscription is a query over all groups of its owner.
 func (s *Subscription) OfGroups() bool { return s.ofGroups }
 
-// Regrouped reports whether the owner has joined or left a group since the last call to
-// Regrouped.
+// Regrouped reports whether the owner has joined or left a group since the previous call.
 func (s *Subscription) Regrouped() bool { return s.regroup.Swap(false) }

@@ -2,12 +2,11 @@ package live
 
 import "slices"
 
-// A materialized result has one memory account. During an update, the maintainer
-// charges for each new entry, so that a refusal comes before the memory is used.
-// Afterwards the account is set to the size that is still referenced. The
-// subscriber who triggered the latest update pays.
+// A materialized result has one memory account. During an update, the maintainer charges for each
+// new entry, so that a refusal comes before the memory is used. Afterwards the account is set to
+// the size that is still referenced. The subscriber who triggered the latest update pays.
 
-// resultOverhead is the memory of a materialized result apart from its entries.
+// resultOverhead is the size in bytes of a materialized result, apart from its rows.
 const resultOverhead = 1 << 10
 
 func (e *entry) size() int64 {
@@ -21,7 +20,8 @@ func (e *entry) size() int64 {
 // REQUIRES: the caller holds r.updateLock.
 func (r *materializedResult) retainedSize() int64 {
 	older := r.olderVersions()
-	var head, tail int // lengths of the prefix and suffix common to all lists, counted once in total
+	// The lists of entries share a prefix and a suffix of these lengths, which are counted once.
+	var head, tail int
 	var total int64
 	if m, ok := r.maintainer.(*incremental); ok && r.prev != nil {
 		head, tail, total = m.commonEnds(append([]*version{r.prev, r.cur}, older...))
@@ -37,7 +37,7 @@ func (r *materializedResult) retainedSize() int64 {
 	}
 	total += resultOverhead
 	if r.prev != nil {
-		// The events from prev to cur hold an encoded copy of each changed row.
+		// Rows that are new in cur count twice, because their events hold an encoded copy.
 		total += count(r.prev.entries)
 		total += 2 * count(r.cur.entries)
 	} else if r.cur != nil {

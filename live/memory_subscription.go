@@ -15,8 +15,8 @@ import (
 const (
 	freeQueryBytes = 16 << 10
 	freeStateBytes = 2 << 10
-	// partBytes is the memory of an idle subscription with Spec.Part, including its
-	// queryGroup and feed.
+	// partBytes is the memory of an idle subscription that reads one group for a query over all of
+	// a user's groups. It includes the subscription's queryGroup and feed.
 	partBytes = 2 << 10
 )
 
@@ -62,14 +62,15 @@ func (s *Subscription) chargeQuery(size *liveshare.Size) error {
 	if err := fresh.memory.Grow(int64(max(bytes, 0))); err != nil {
 		return err
 	}
-	if s.holdCharge(key, fresh); s.charge != fresh { // another subscription registered it first
+	// If a concurrent subscription has registered a charge for the query first, share that one.
+	if s.holdCharge(key, fresh); s.charge != fresh {
 		fresh.memory.Close()
 	}
 	return nil
 }
 
-// holdCharge makes s a holder of the existing charge for key, or else of fresh. It reports false if
-// there is neither.
+// holdCharge makes s share the memory charge for the compiled query key. If there is no such charge
+// yet, it registers fresh, or returns false if fresh is nil.
 func (s *Subscription) holdCharge(key queryKey, fresh *queryCharge) bool {
 	h := s.hub
 	h.mu.Lock()
@@ -102,13 +103,13 @@ func (s *Subscription) chargeState() error {
 	return s.memory.Resize(int64(bytes))
 }
 
-// canRetainPage reports whether s has the memory to retain a partial page of this
-// size until its next Poll, and reserves it.
+// canRetainPage reserves the memory to keep an unfinished snapshot page of this size until the next
+// Poll, and reports whether it succeeded.
 func (s *Subscription) canRetainPage(bytes int) bool {
 	return bytes <= freeStateBytes || s.memory.Resize(int64(bytes+partBytes)) == nil
 }
 
-// closeAccounts releases all charges. It may be called more than once.
+// closeAccounts releases the memory that is charged to s. It may be called more than once.
 func (s *Subscription) closeAccounts() {
 	s.memory.Close()
 	h := s.hub

@@ -18,11 +18,11 @@ type Message interface{ message() }
 // Ack is the first message of every subscription.
 type Ack struct {
 	Columns       []result.Column
-	Key           []string // the columns that identify a row; see predicate.Query
-	Warnings      []string // warnings about the query
+	Key           []string // names of the columns that identify a row; may be empty
+	Warnings      []string
 	SchemaVersion ident.SchemaVersion
 	BatchSize     int // maximum number of rows in a Batch
-	OmittedGroups int // see Progress.OmittedGroups
+	OmittedGroups int // groups left out of a query over all groups, as by Options.MaxGroups
 }
 
 // Schema is the first message of a subscription that continues an earlier one. If the
@@ -33,7 +33,7 @@ type Schema struct {
 	SchemaVersion ident.SchemaVersion
 }
 
-// Status is the progress of a snapshot.
+// Status is the position of a [Batch] within its snapshot.
 type Status string
 
 // The values of Batch.Status.
@@ -46,14 +46,14 @@ const (
 // Batch is a page of the snapshot. After a batch that is not [Ready], nothing is
 // delivered until [Subscription.NextBatch] is called.
 type Batch struct {
-	Rows    [][]value.Value // projected, in the order of Ack.Columns
-	Num     int             // starts at 0 in each snapshot
+	Rows    [][]value.Value // the selected values, in the order of Ack.Columns
+	Num     int             // the batch's number within its snapshot, starting at 0
 	HasMore bool
 	Status  Status
 	// LastSeq is the cursor to save. It is 0 until the Ready batch, because a
 	// subscriber can't resume from a partial snapshot.
 	LastSeq clock.Seq
-	Groups  string // replaces LastSeq in a subscription over all groups
+	Groups  string // the cursor to save instead of LastSeq, for a query over all of a user's groups
 }
 
 // Changed reports one change to the query's result.
@@ -62,9 +62,8 @@ type Changed struct{ *Event }
 // Progress reports that all changes up to Seq have been delivered.
 type Progress struct {
 	Seq    clock.Seq
-	Groups string // replaces Seq in a subscription over all groups
-	// Regrouped reports that the set of groups has changed, even if the groups involved
-	// have no rows.
+	Groups string // the cursor to save instead of Seq, for a query over all of a user's groups
+	// Regrouped reports that the subscriber has joined or left a group, even one without rows.
 	Regrouped bool
 	// OmittedGroups is the number of the user's groups that a subscription over all groups
 	// currently omits; see Options.MaxGroups.
@@ -85,11 +84,10 @@ const (
 	// RowsChanged means that a schema change or TRUNCATE invalidated rows that were
 	// already delivered.
 	RowsChanged ResyncReason = "schema_changed"
-	// StateNotKept means that the hub can't reconstruct what the subscriber has. Either
-	// a materialized result has changed since the cursor and can't be rebuilt; or the
-	// subscriber has a partial result whose state was on another node; or a row of a
-	// STREAM table has expired, and it is unknown whether the subscriber ever received
-	// it.
+	// StateNotKept means that the hub can't reconstruct what the subscriber has. Either a
+	// materialized result has changed since the cursor and can't be rebuilt; or the subscriber has
+	// a partial result whose state was on another node; or a row of a STREAM table has expired, and
+	// it is unknown whether the subscriber ever received it.
 	StateNotKept ResyncReason = "state_not_kept"
 )
 
@@ -109,9 +107,8 @@ const (
 	// immediately with Spec.After.
 	SchemaChanged  EndReason = "schema_changed"
 	TableTruncated EndReason = "table_truncated"
-	// Moved ends a subscription whose shard has moved to other nodes, or was replaced
-	// by a copy from them. It can be reopened immediately with Spec.Known, on a node
-	// that has the shard.
+	// Moved ends a subscription whose shard has moved to other nodes, or was replaced by a copy
+	// from them. It can be reopened immediately with Spec.Known, on a node that has the shard.
 	Moved        EndReason = "moved"
 	Revoked      EndReason = "access_revoked" // its owner is no longer allowed to read the rows
 	SlowConsumer EndReason = "slow_consumer"  // its queue overflowed under the policy Disconnect
@@ -119,14 +116,13 @@ const (
 	Failed       EndReason = "failed"         // the query or the store returned an error
 )
 
-// Ended is the last message of a subscription. Cursor is the position that the
-// subscriber can resume from, or 0 if it never received one. Err is nil unless an error
-// ended the subscription.
+// Ended is the last message of a subscription. Cursor is the position that the subscriber can
+// resume from, or 0 if it never received one. Err is nil unless an error ended the subscription.
 type Ended struct {
 	Reason EndReason
 	Err    error
 	Cursor clock.Seq
-	Groups string // replaces Cursor in a subscription over all groups
+	Groups string // replaces Cursor for a query over all of a user's groups
 }
 
 func (Ack) message()      {}
@@ -161,9 +157,8 @@ const (
 // subscriptions to the same query.
 type Event struct {
 	Type   ChangeType
-	Reason MatchReason // "" for an ordinary change
-	// Columns and Rows hold the projected row after the change. Rows is empty for a
-	// Delete.
+	Reason MatchReason // whether an existing row entered or left the result; "" if neither
+	// Columns and Rows hold the projected row after the change. Rows is empty for a Delete.
 	Columns []result.Column
 	Rows    [][]value.Value
 	// OldColumns and Old hold the previous values. For an Update, these are the primary
@@ -171,17 +166,16 @@ type Event struct {
 	// whole projected row. They are empty for an Insert.
 	OldColumns []result.Column
 	Old        [][]value.Value
-	// Ordered reports whether the result is ordered. If so, Position is the row's
-	// 0-based index after the change, or before it for a Delete. Apply events one at a
-	// time, in order.
+	// Ordered reports whether the result is ordered. If so, Position is the row's 0-based index
+	// after the change, or before it for a Delete. Apply events one at a time, in order.
 	Ordered  bool
 	Position int
 	// Append is set if an Update only appended text to a projected column, apart from
 	// changing _seq. Columns and Rows then hold only the primary key and _seq or, for an
 	// aggregate or re-evaluated query, all other columns. Old is empty.
 	Append *Append
-	// Seq is the seq of the row's version. For the last event of a conflated round, it
-	// is the seq that the round reached.
+	// Seq is the seq of the row's version. Under the policy Conflate, the last event of a catch-up
+	// instead has the seq that the subscriber has caught up to.
 	Seq clock.Seq
 	// Commit marks this query's last event in a commit. Save its Seq as the cursor.
 	Commit bool
@@ -191,13 +185,13 @@ type Event struct {
 	// unchanged marks an Update of a STREAM row that changes no projected column. It
 	// is delivered only to subscribers that lack the previous version, as an Insert.
 	unchanged bool
-	// id identifies the row: entry.id in a materialized result, and otherwise the
-	// primary key, which is set only if a visibleSet may need it.
+	// id identifies the row: entry.id in a materialized result, and otherwise the primary key,
+	// which is set only if changes to some rows may have to be withheld from a subscriber.
 	id   string
 	size int // bytes of memory, counted against the queue limits
 
 	encoding sync.Mutex
-	encoded  atomic.Bool // true once body is set
+	encoded  atomic.Bool // true once body holds the event's cached encoding
 	body     []byte
 	refs     atomic.Int32 // calls of Hold that have not been released
 }
@@ -209,9 +203,8 @@ type Append struct {
 	Text   string
 }
 
-// Step reports whether e is part of the difference between two versions of a
-// materialized result. All events of one difference share a Seq, whereas other events
-// each have their own.
+// Step reports whether e is part of the difference between two versions of a materialized result.
+// All events of one difference share a Seq, whereas other events each have their own.
 func (e *Event) Step() bool { return e.rowSeq == 0 }
 
 // Encoded returns enc(e), caching the result so that an event is encoded only once for
@@ -241,9 +234,8 @@ func (e *Event) TryEncoded(enc func(*Event) ([]byte, error)) ([]byte, error) {
 	return e.body, nil
 }
 
-// Hold adds a reference to the encoded form of e while it is being sent. Its size
-// counts toward b once, however many references there are. Match each call with a call
-// to [Event.Release].
+// Hold adds a reference to the encoded form of e while it is being sent. Its size counts toward b
+// once, however many references there are. Match each call with a call to [Event.Release].
 func (e *Event) Hold(b *Budget) {
 	if e.refs.Add(1) == 1 {
 		b.Add(len(e.body))

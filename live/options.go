@@ -18,10 +18,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Change is a committed change to one row, the input to [Hub.Publish]. Old and New are
-// the row before and after the change; each is nil if the row did not exist or was a
-// tombstone. The hub reads the payloads during Publish and retains no references to
-// them.
+// Change is a committed change to one row, the input to [Hub.Publish]. Old and New are the row
+// before and after the change; each is nil if the row did not exist or was a tombstone. The hub
+// reads the payloads during Publish and retains no references to them.
 type Change struct {
 	Table ident.TableID
 	User  ident.UserID
@@ -39,9 +38,8 @@ type Change struct {
 // Source gives a [Hub] access to the engine's stored data. Its methods must be safe for
 // concurrent use. The hub holds no lock while it calls them.
 type Source interface {
-	// View returns the published view, and the seq up to which it contains the shard's
-	// commits. The caller releases the view. A commit must be in the view before
-	// Publish is called for it.
+	// View returns the published view, and the seq up to which it contains the shard's commits. The
+	// caller releases the view. A commit must be in the view before Publish is called for it.
 	View(shard ident.ShardID) (v *store.View, applied clock.Seq)
 	// Partition returns the partition that holds a table's rows on a shard, or false if
 	// the table no longer exists.
@@ -62,20 +60,18 @@ type Source interface {
 // selects the default.
 type Options struct {
 	Source Source
-	// Cold reads the cold rows of tables. It may be nil if there are none.
+	// Cold reads the rows that were moved to cold storage. It may be nil if there are none.
 	Cold table.Cold
-	// QueueEvents is the maximum number of events queued for one subscriber. Default
-	// 1024.
+	// QueueEvents is the maximum number of events queued for one subscriber. Default 1024.
 	QueueEvents int
 	// QueueBytes limits the memory of the events queued for one subscriber. Each event
 	// counts in full, even if subscribers share it. An empty queue accepts one event of
 	// any size. Default 1 MiB.
 	QueueBytes int
-	// Total limits the memory of the events queued for all subscribers, with each event
-	// counted once. Code that forwards events may add its own buffers to this budget.
-	// While the budget is exceeded, each subscriber's queue is limited to 16 KiB; a
-	// subscriber with more catches up from history or is disconnected, depending on its
-	// [Policy]. Default 64 MiB.
+	// Total limits the memory of the events queued for all subscribers, with each event counted
+	// once. Code that forwards events may add its own buffers to this budget. While the budget is
+	// exceeded, each subscriber's queue is limited to 16 KiB; a subscriber with more catches up
+	// from history or is disconnected, depending on its [Policy]. Default 64 MiB.
 	Total *Budget
 	// Memory is charged for materialized results and large queries. It may be nil.
 	Memory *memory.Budget
@@ -86,15 +82,14 @@ type Options struct {
 	MaxPerUser int
 	// MaxTotal is the maximum number of subscriptions on the hub. Default 100,000.
 	MaxTotal int
-	// MaxGroups is the maximum number of groups in a subscription over all of a user's
-	// groups; further ones are omitted. It is enforced not by the hub but by the code that
-	// combines the subscription's parts. Default 1000.
+	// MaxGroups is the maximum number of groups in a subscription over all of a user's groups;
+	// further ones are omitted. It is enforced not by the hub but by the code that merges the
+	// per-group subscriptions. Default 1000.
 	MaxGroups int
 	// BatchSize is the number of rows per snapshot batch, unless the subscriber chooses
 	// another. Default 1000.
 	BatchSize int
-	// MaxBatchSize is the largest batch size that a subscriber may choose. Default
-	// 10,000.
+	// MaxBatchSize is the largest batch size that a subscriber may choose. Default 10,000.
 	MaxBatchSize int
 	// BatchBytes ends a batch early once its rows use this much memory. It also limits
 	// how much one Poll reads. Default 1 MiB.
@@ -114,9 +109,8 @@ type Options struct {
 	// in between are delivered together. There is no such pause after an incremental
 	// update. A negative value disables the limit. Default 100 ms.
 	RerunInterval time.Duration
-	// RerunTimeout limits one run of a re-evaluated query. It also limits the runs of one
-	// incremental update together; if they exceed it, the whole statement is run instead.
-	// Default 10 s.
+	// RerunTimeout limits one run of a re-evaluated query, and all runs of one incremental update
+	// together. If the latter exceed it, the whole statement is run instead. Default 10 s.
 	RerunTimeout time.Duration
 	// Node is included in the subscription ids that the hub generates. It is 0 for a
 	// standalone server.
@@ -161,10 +155,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// stallTime is the maximum age of a subscriber's oldest queued event, relative to
-// the newest. Beyond it the queue is dropped and the subscriber catches up from
-// history, so that one that never polls stops adding work to commits. It does not
-// apply to the policy Disconnect.
+// stallTime is the maximum age of a subscriber's oldest queued event, relative to the newest.
+// Beyond it the queue is dropped and the subscriber catches up from history, so that one that never
+// polls stops adding work to commits. It does not apply to the policy Disconnect.
 const stallTime = 2 * time.Second
 
 var stallSpan = clock.SeqAt(clock.Epoch.Add(stallTime))
@@ -179,11 +172,10 @@ type Policy string
 const (
 	Replay     Policy = "replay"     // the default: catch up from history without losing changes
 	Disconnect Policy = "disconnect" // end with SLOW_CONSUMER and a cursor to resume from
-	// Conflate catches up by delivering only the latest state of each changed row, in
-	// the order in which those states were committed. A row that was inserted and
-	// deleted in the meantime is skipped. The last event of each catch-up round is
-	// marked Commit and has the Seq that the round reached; the subscriber then has the
-	// result as of that seq.
+	// Conflate catches up by delivering only the latest state of each changed row, in the order in
+	// which those states were committed. A row that was inserted and deleted in the meantime is
+	// skipped. The last event of each catch-up round is marked Commit and has the Seq that the
+	// round reached; the subscriber then has the result as of that seq.
 	Conflate Policy = "conflate"
 )
 
@@ -199,8 +191,8 @@ type SubscribeOptions struct {
 	// subscription over all of a user's groups passes its cursor in Groups instead.
 	From   *clock.Seq
 	Groups string `json:",omitempty"`
-	// Policy defaults to Replay. With Conflate, resuming from a cursor is one catch-up
-	// round.
+	// Policy determines what happens when the subscriber's queue overflows. Default Replay. With
+	// Conflate, a resume also delivers only the latest state of each changed row.
 	Policy Policy
 }
 
@@ -222,15 +214,14 @@ type Spec struct {
 	// history. [Hub.Trace] refuses such a subscription, and [Hub.EndUser] for User
 	// ends it only if May returns an error.
 	Reader bool
-	// OfGroups marks a query over all of the owner's groups. Such a subscription
-	// delivers no rows itself. It represents the query in limits and system tables,
-	// receives the events that end it, and reports membership changes through
-	// [Subscription.Regrouped]. Part marks a subscription that delivers one group's
-	// rows for such a query; parts do not count toward limits.
+	// OfGroups marks a query over all of the owner's groups. Such a subscription delivers no rows
+	// itself. It represents the query in limits and system tables, receives the events that end it,
+	// and reports membership changes through [Subscription.Regrouped]. Part marks a subscription
+	// that delivers one group's rows for such a query; parts do not count toward limits.
 	OfGroups, Part bool
 
 	Peer    string           // the subscriber's address, for system tables
-	Query   *predicate.Query // over a USER or STREAM table
+	Query   *predicate.Query // the compiled query, over a USER or STREAM table
 	SQL     string           // the query's original text, for system tables
 	Options SubscribeOptions
 	// After, if not nil, is the subscription that this one continues. It must have the
@@ -238,13 +229,11 @@ type Spec struct {
 	// ID and Options should be the same too. The subscriber keeps its rows if they are
 	// still valid, and otherwise receives a Resync.
 	After *Subscription
-	// Known, if not nil, is what the subscriber received from a subscription that ended
-	// with Moved or whose node failed. This subscription continues from exactly that
-	// point.
+	// Known, if not nil, is what the subscriber received from a subscription that ended with Moved
+	// or whose node failed. This subscription continues from exactly that point.
 	Known *Known
-	// Budget, if not nil, limits the bytes queued for all subscriptions that share it,
-	// typically those of one socket. The subscription that exceeds it is handled
-	// according to its Policy.
+	// Budget, if not nil, limits the bytes queued for all subscriptions that share it, typically
+	// those of one socket. The subscription that exceeds it is handled according to its Policy.
 	Budget *Budget
 	// Payer identifies whose share of Options.Memory the subscription is charged to.
 	Payer memory.Payer
@@ -252,19 +241,19 @@ type Spec struct {
 	// is called with no lock held, possibly on a committing goroutine, so it must not
 	// block or call the subscription's methods. It may be called spuriously.
 	Notify func()
-	// Ask, if not nil, is called when Owner is refused another subscription because of
-	// a limit. It should check whether the subscriber is still connected, and close the
-	// subscription if not. The rules for Notify apply.
+	// Ask, if not nil, is called when Owner is refused another subscription because of a limit. It
+	// should start a check that closes this subscription if its subscriber has disconnected. It
+	// must not block or call the subscription's methods itself.
 	Ask func()
-	// OnEnd, if not nil, is called once when a subscription that Subscribe has returned
-	// ends. The rules for Notify apply.
+	// OnEnd, if not nil, is called once when a subscription that Subscribe has returned ends. It
+	// must not block or call the subscription's methods.
 	OnEnd func()
 	// RunOwnQuery selects the function that recomputes a shared result when this
 	// subscriber triggers the update: its own Query.Rerun.Run if true, and otherwise
 	// that of the result's first subscriber.
 	RunOwnQuery bool
-	// RunOverlaid is like Query.Rerun.Incremental.Run, but reads the rows of overlay in place of
-	// the stored ones. If it is nil, a re-evaluated query resumes only if nothing has changed.
+	// RunOverlaid runs the query with some stored rows replaced by past versions, to rebuild the
+	// result at a cursor. If it is nil, a re-evaluated query resumes only if nothing has changed.
 	RunOverlaid overlaidRun
 	// Meter, if not nil, measures the reads that Poll makes. The engine sets it.
 	Meter cost.Meter

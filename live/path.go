@@ -34,7 +34,7 @@ func (r primaryRows) Key() []byte { return r.PK() }
 
 type indexKeys struct{ *table.Entries }
 
-// Record returns an empty record.
+// Record returns an empty record, because only the index is read and not the rows.
 func (indexKeys) Record() row.Record { return row.Record{} }
 
 type ownerRows struct {
@@ -72,7 +72,7 @@ func isComplete(v *store.View, rows table.Table, path *predicate.Path) (ok bool,
 	return ok, err
 }
 
-// pathRows iterates over the records in the spans of a path, including tombstones.
+// pathRows iterates over the records, including tombstones, in key ranges of a table or an index.
 type pathRows struct {
 	seekableRows
 	left    []table.Span
@@ -84,8 +84,8 @@ type pathRows struct {
 // keysOnly is passed as the number of wanted rows to read only primary keys.
 const keysOnly = -1
 
-// openPath returns an iterator over a path. wanted estimates how many rows will
-// be read; it is 0 for all, or keysOnly.
+// openPath returns an iterator over the rows that an access path (a primary key or index scan)
+// finds. wanted estimates how many rows will be read; it is 0 for all, or keysOnly.
 func (o ownerRows) openPath(ctx context.Context, path *predicate.Path, wanted int) rowIterator {
 	if path.Prefixes == nil {
 		return o.openSpans(ctx, path, path.Spans, wanted)
@@ -145,8 +145,8 @@ func (p *pathRows) Next() bool {
 	return true
 }
 
-// open returns an iterator over a path. For a path with the branches of an OR, it
-// reads by their keys if there are at most ScanRows, and otherwise scans.
+// open returns an iterator over the rows that an access path finds. For an OR, it collects the keys
+// of all branches and reads those rows, or scans if there are more than Options.ScanRows keys.
 func (rr *resultRead) open(
 	ctx context.Context, path *predicate.Path, wanted int,
 ) (rowIterator, error) {

@@ -26,17 +26,18 @@ import (
 
 type keyCounter struct {
 	path *predicate.Path
-	keys rowIterator // nil for a path with Branches
+	keys rowIterator // iterates over the path's keys; nil for an OR, whose branches are counted
 
 	branches []*pathRace
-	chosen   []*predicate.Path // the narrowest path of each branch counted so far
+	chosen   []*predicate.Path // for each finished branch of an OR, its path with the fewest keys
 }
 
-// pathRace finds the narrowest of a path and its alternatives, by counting their keys in lockstep.
+// pathRace finds the access path (a primary key or index scan) with the fewest keys, by counting
+// the keys of all candidates in lockstep.
 type pathRace struct {
 	counters []*keyCounter
 	counted  int
-	maxUnion int // a path with Branches is disqualified beyond this many keys
+	maxUnion int // an OR is disqualified once its branches have more keys than this
 }
 
 func hasChoice(path *predicate.Path) bool {
@@ -97,14 +98,14 @@ func (r *pathRace) step() *predicate.Path {
 	return nil
 }
 
-// isOpen reports whether any path can still win.
+// isOpen reports whether any candidate is left. An OR drops out if it has too many keys.
 func (r *pathRace) isOpen() bool {
 	return slices.ContainsFunc(r.counters, func(c *keyCounter) bool {
 		return c.keys != nil || r.counted < r.maxUnion
 	})
 }
 
-// countTo returns the narrowest path if it has fewer keys than limit, and otherwise nil.
+// countTo returns the access path with the fewest keys, or nil if all have at least limit keys.
 func (r *pathRace) countTo(ctx context.Context, limit int) (best *predicate.Path, err error) {
 	for best == nil && r.counted < limit {
 		if best = r.step(); r.counted%checkContextEvery == 0 && fair.Yield(ctx) != nil {
@@ -126,14 +127,13 @@ func (r *pathRace) close() (err error) {
 	return err
 }
 
-// firstLimit returns how many keys to count, and rows to read, in the first round
-// of choosing a path for a read that needs wanted matches.
+// firstLimit returns how many keys and rows to try of each candidate index, in the first round of
+// choosing one for a read that needs wanted matching rows.
 func firstLimit(wanted int) int { return 2*wanted + 16 }
 
-// readBest calls read with the cheapest of a path and its alternatives. Before
-// that, it may try the ordered ones with a budget of rows, so read must start
-// afresh each time, and report whether it has finished. wanted is the number of
-// rows that read needs from an ordered path.
+// readBest calls read with the cheapest of a path and its alternatives. Before that, it may try the
+// ordered ones with a budget of rows, so read must start afresh each time, and report whether it
+// has finished. wanted is the number of rows that read needs from an ordered path.
 func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted int,
 	read func(path *predicate.Path, budget int) (done bool, err error),
 ) (err error) {
@@ -164,8 +164,8 @@ func (rr *resultRead) readBest(ctx context.Context, path *predicate.Path, wanted
 }
 
 type pageChoice struct {
-	path   *predicate.Path // nil to scan the table
-	limit  int             // the limit on keys in the last pathRace
+	path   *predicate.Path // the access path chosen for snapshot pages; nil to scan the table
+	limit  int             // how many keys of each candidate were counted for this choice
 	budget int             // rows that may be read before the path is chosen again
 }
 

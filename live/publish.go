@@ -5,19 +5,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// feedJob is the work of one Publish call for one feed.
+// feedJob is the work of one Publish call for the queries over one owner's rows of one table.
 type feedJob struct {
 	changes []*Change
-	groups  []*groupJob // all groups that the changes may affect
-	scans   int         // groups[:scans] are cheap, and evaluate every change
+	groups  []*groupJob // one for each distinct query that the changes may affect
+	scans   int         // groups[:scans] evaluate every change, without a value index
 	indexes []*valueIndex
 	lookups []lookup
-	touched [][]*groupJob // for each change, the cheap groups found by an index
-	budget  *workBudget   // shared by all jobs of the feed's owner
-	// unindexed has the indexes whose lookups have exceeded the budget.
+	touched [][]*groupJob // for each change, the queries whose equality filters it matches
+	budget  *workBudget   // work left in this Publish call for all queries over the owner's rows
+	// unindexed has the value indexes whose lookups ran out of work budget. The subscribers of
+	// their queries read the changes from history instead.
 	unindexed []*valueIndex
 
-	hasLargeRows bool // a change exceeds largeRowBytes
+	hasLargeRows bool // some change's old and new row together exceed largeRowBytes
 }
 
 type groupJob struct {
@@ -25,7 +26,8 @@ type groupJob struct {
 	builder eventBuilder
 	events  []*Event
 	err     error
-	// postponed means that the subscriptions read the changes from history; see publish_limit.go.
+	// postponed is set if the query is too costly to evaluate on the commit path. Its subscriptions
+	// then read the changes from history.
 	postponed bool
 }
 
@@ -34,10 +36,9 @@ func newGroupJob(g *queryGroup) *groupJob {
 		postponed: isExpensive(g.query)}
 }
 
-// Publish delivers commits to subscribers. changes must consist of whole commits that
-// are durable and in the published view, and applied is the seq up to which that view
-// contains the shard's commits. Publish does no I/O, never waits for a subscriber, and
-// does not retain changes.
+// Publish delivers commits to subscribers. changes must consist of whole commits that are durable
+// and in the published view, and applied is the seq up to which that view contains the shard's
+// commits. Publish does no I/O, never waits for a subscriber, and does not retain changes.
 //
 // Events are built with no lock held. A subscription that becomes live in the meantime
 // has already read these changes from a view.
@@ -59,8 +60,8 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	for _, j := range jobs {
 		j.buildEvents(&im)
 	}
-	// Mark the materialized results first. Otherwise Progress could report a cursor that covers
-	// these commits, and clients would then skip their events.
+	// Mark the materialized results as outdated before deliver advances the shard's seq. Otherwise
+	// Progress could report a cursor past these commits, and clients would skip their events.
 	outdated := sh.markOutdated(applied, changes, nil)
 	wake, finished := sh.deliver(applied, jobs)
 	for _, s := range finished {
@@ -70,8 +71,8 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	notifyEach(outdated)
 }
 
-// collectJobs advances sh.published, records expired rows, and returns a job for
-// each changed feed that may have live subscriptions.
+// collectJobs advances sh.published, records expired rows, and groups the changes by table and
+// owner. It returns a job for each such pair that may have live subscriptions.
 func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -122,8 +123,8 @@ func (j *feedJob) addScan(g *groupJob) {
 	}
 }
 
-// findGroups adds the groups that the value indexes find for the jobs' changes. A subscription
-// that becomes live later needs no events, because it has read the changes from a view.
+// findGroups adds to each job the queries whose equality filters match its changes. A subscription
+// that becomes live later needs no events, because it has read the changes from the store.
 func (sh *shard) findGroups(jobs []*feedJob) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -132,11 +133,11 @@ func (sh *shard) findGroups(jobs []*feedJob) {
 	}
 }
 
-// buildEvents builds each group's events. A change is decoded once for all groups
-// of one schema version.
+// buildEvents builds the events of each query that the job's changes may affect. A change is
+// decoded once for all queries with the same schema version.
 func (j *feedJob) buildEvents(im *images) {
 	scans := j.groups[:j.scans]
-	var open []*groupJob // groups that an index has found in the current commit
+	var open []*groupJob // queries that an index lookup found; flushed when the commit ends
 	for i, c := range j.changes {
 		if j.budget.exhausted() {
 			j.postponeAll()
@@ -185,8 +186,8 @@ func (g *groupJob) flush() {
 	}
 }
 
-// deliver appends the events to the backlogs of their groups. It returns the
-// subscriptions to notify, and those of them that have ended.
+// deliver queues the jobs' events for the subscribers of each query. It returns the subscriptions
+// to notify, and those of them that have ended.
 func (sh *shard) deliver(applied clock.Seq, jobs []*feedJob) (wake, finished []*Subscription) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -209,8 +210,8 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*feedJob) (wake, finished []*
 	return wake, finished
 }
 
-// deliverLocked appends the job's events to the group's backlog. It adds to wake
-// the subscriptions that were idle, have ended, or must now read history.
+// deliverLocked queues the job's events for the subscribers of its query. It adds to wake the
+// subscriptions that were idle, have ended, or must now read history.
 func (j *groupJob) deliverLocked(wake []*Subscription) []*Subscription {
 	g := j.group
 	if j.err != nil {

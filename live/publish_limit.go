@@ -21,7 +21,7 @@ import (
 // for it, and on a busy machine it postpones cheap ones. Postponing all queries was rejected too:
 // subscribers would no longer share events, which makes delivery up to twice as expensive.
 
-// Amounts of work, in the unit of liveshare.Cost.Work.
+// Costs and budgets that limit the work of Publish, in the unit of liveshare.Cost.Work.
 const (
 	// An owner's budget for one Publish call is ownerWork, plus changeCredit for
 	// each change and byteCredit for each byte of its rows.
@@ -29,10 +29,10 @@ const (
 	changeCredit = 1 << 10
 	byteCredit   = 2
 
-	visitWork           = 16  // visiting one query group or column
-	matchWork           = 64  // handling one query group that an index has found
-	lookupWork          = 256 // looking up one change in one value index
-	eventWork           = 512 // building one event, apart from its columns
+	visitWork           = 16  // cost of visiting one query or column
+	matchWork           = 64  // cost of each query that an index lookup finds
+	lookupWork          = 256 // cost of looking up one change in one value index
+	eventWork           = 512 // cost of building one event, apart from its columns
 	exactKeyWorkPerByte = 4
 )
 
@@ -90,8 +90,7 @@ func (j *feedJob) postponeAll() {
 	}
 }
 
-// postponeLocked makes the live subscriptions of g read the job's changes from history, and appends
-// them to wake.
+// postponeLocked makes g's live subscriptions read j's changes from history, and adds them to wake.
 func (j *feedJob) postponeLocked(g *queryGroup, wake []*Subscription) []*Subscription {
 	for g.live > 0 {
 		s, from := g.subs[0], j.changes[0].Seq

@@ -37,15 +37,14 @@ const yieldEvery = 8
 // history. The subscriber then receives a Resync.
 var errUnknownCursor = errors.New("live: the cursor does not belong to this history")
 
-// tableRead is one read of the rows that a query subscribes to. It holds a view
-// until it is closed.
+// tableRead is one read of the rows that a query subscribes to. It holds a view until it is closed.
 type tableRead struct {
 	ownerRows
 	hub          *Hub
 	query        *predicate.Query
 	applied      clock.Seq // the view contains the shard's commits up to this seq
 	expiredBelow clock.Seq // rows with a lower seq have expired
-	work         workspace // charged for temporary memory
+	work         workspace // accounts for the read's temporary memory
 	rowsRead     int64     // rows and changes read, apart from those the query engine reads
 }
 
@@ -131,7 +130,7 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 		return ctx.Err()
 	case err == nil && s.withinPublished():
 		return nil
-	case !s.Settle(): // access was lost, which may also have caused err
+	case !s.Settle(): // Settle has ended s, which lost access; that may also have caused err
 	case err == nil:
 		return nil
 	case errors.Is(err, errTrimmed):
@@ -145,8 +144,8 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 	case errors.As(err, &gone):
 		s.finish(gone.Reason, nil)
 	case s.part && fault.Is(err, fault.RateLimitExceeded):
-		// SUBSCRIPTION_LIMIT makes the query over all groups omit this group and
-		// continue with the others.
+		// This subscription reads one group for a query over all groups, and has hit a limit. With
+		// SUBSCRIPTION_LIMIT, that query omits the group instead of failing.
 		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
 	default:
 		s.finish(Failed, fault.From(err))

@@ -8,11 +8,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// isAlias reports whether v looks like the alias that replaces a user's id, also
-// in history, when the user is erased or the id is reused. An old row with an
-// alias may differ from the one that a subscriber received, and the update that
-// set the alias appears to change nothing. Such a subscriber needs a new
-// snapshot, and a materialized result must be recomputed.
+// isAlias reports whether v looks like the alias that replaces a user's id, also in history, when
+// the user is erased or the id is reused. An old row with an alias may differ from the one that a
+// subscriber received, and the update that set the alias appears to change nothing. Such a
+// subscriber needs a new snapshot, and a materialized result must be recomputed.
 
 func isAlias(v value.Value) bool {
 	return v.Kind() == value.Text &&

@@ -56,9 +56,9 @@ func (r *storeRead) replay(ctx context.Context, most int) error {
 type replayProgress struct {
 	builder  eventBuilder
 	events   []*Event
-	pos      clock.Seq    // all changes up to this seq have been passed to builder
-	caughtUp bool         // pos has reached the end of the view
-	visible  *visibleSet  // nil if the subscriber has all matching rows
+	pos      clock.Seq    // the history up to this seq has been turned into events
+	caughtUp bool         // all history in the store view has been read
+	visible  *visibleSet  // the matching rows that the subscriber has; nil for all
 	expired  []expiredRow // the STREAM rows that were removed or replaced after pos
 }
 
@@ -129,7 +129,8 @@ func (p *replayProgress) addChange(changes *table.Changes, im *images) error {
 	}
 	expired := false
 	if v := p.visible; v != nil {
-		if len(p.expired) > 0 && p.expired[0].seq == e.Seq { // the change replaces an expired row
+		// If this insert replaced an expired row that the subscriber still has, send an update.
+		if len(p.expired) > 0 && p.expired[0].seq == e.Seq {
 			x := &p.expired[0]
 			if p.expired = p.expired[1:]; v.has(x) {
 				before, expired = &x.old, true
@@ -196,7 +197,8 @@ func (s *Subscription) advanceReplay(pos clock.Seq, whole bool) {
 func (r *storeRead) resume(ctx context.Context) error {
 	s := r.sub
 	from := *s.opts.From
-	start := max(from, s.known.Last) // Last is greater if only a part of a commit was received
+	// After an interrupted commit, continue from the last event received, which is past the cursor.
+	start := max(from, s.known.Last)
 	if start > r.applied {
 		return errUnknownCursor
 	}
@@ -222,7 +224,7 @@ func (r *storeRead) resume(ctx context.Context) error {
 		}
 	}
 	s.snap = nil
-	// Skip this if the visible set was inherited from an earlier subscription.
+	// Record which rows the subscriber may lack, unless an earlier subscription passed that on.
 	if s.visible != nil && s.visible.expiredBelow == 0 {
 		s.visible.resumeSeq, s.visible.expiredBelow = start, r.expiredBelow
 		if r.query.Table.TTL > 0 {

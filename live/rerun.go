@@ -20,11 +20,11 @@ type rerun struct {
 	entries map[string]*entry
 }
 
-// entryOverhead is the memory of an entry apart from its values.
+// entryOverhead is the size in bytes of a row of a materialized result, apart from its values.
 const entryOverhead = 160
 
-// rerunStretch bounds the time of a run, including its waits for a processor, as a multiple of
-// Options.RerunTimeout.
+// rerunStretch times Options.RerunTimeout limits the wall-clock time of one run of a query,
+// including its waits for a processor.
 const rerunStretch = 5
 
 func (m *rerun) maintain(

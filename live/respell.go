@@ -15,7 +15,8 @@ func (im *images) respellsKey(q *predicate.Query) bool {
 	})
 }
 
-// splitUpdate returns the delete and the insert that replace the event of an update.
+// splitUpdate returns a delete and an insert to send instead of an update that changed only the
+// spelling of a case-insensitive primary key, such as 'ann' to 'Ann'.
 func splitUpdate(q *predicate.Query, im *images, update *Event) (
 	removal, insert *Event, err error,
 ) {
@@ -39,7 +40,8 @@ func splitUpdate(q *predicate.Query, im *images, update *Event) (
 	return removal, insert, nil
 }
 
-// withoutRespelled returns old without the rows whose key is spelled differently in now.
+// withoutRespelled returns old without the rows whose case-insensitive key is spelled differently
+// in now, such as 'Ann' for 'ann'.
 func withoutRespelled(old, now []*entry) []*entry {
 	byID := make(map[string]*entry, len(now))
 	for _, e := range now {

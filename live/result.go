@@ -37,25 +37,25 @@ import (
 type version struct {
 	seq     clock.Seq
 	entries []*entry
-	more    bool // more rows follow the last entry of a window
-	rebuilt bool // reconstructed from history; see result_resume.go
+	more    bool // the query has more rows beyond the LIMIT than entries holds
+	rebuilt bool // reconstructed from history, for a subscriber that resumes from a cursor
 }
 
 // entry is a row of a materialized result. It is immutable, and shared by versions.
 type entry struct {
-	id   string        // unique within a version
-	sort string        // sort key, in a window or an incremental result
+	id   string        // identifies the row; unique within a version of the result
+	sort string        // encoded ORDER BY key, in a window or an incremental result
 	row  []value.Value // the projected values
-	key  []value.Value // the values of the columns in differ.key
+	key  []value.Value // the values of the columns that identify the row
 	seq  clock.Seq     // seq of the stored row; 0 for a computed row
-	text value.Value   // the value in row that was last appended to, or NULL
+	text value.Value   // the value in row that text was last appended to, or NULL
 
-	// Used only in incremental results.
-	routeKeys []value.Value // the encoded keys by which changes find this row
-	repeat    int           // number of earlier entries with the same identity
+	// Used only in results that are updated by recomputing the rows that a change affects.
+	routeKeys []value.Value // encoded keys; a change with one of them recomputes this row
+	repeat    int           // number of earlier duplicates of this row, which makes id unique
 
-	// sweep is the last run of retainedSize that counted this entry.
-	// materializedResult.updateLock guards it.
+	// sweep is the number of the last call of retainedSize that counted this entry, so that a
+	// shared entry counts once. materializedResult.updateLock guards it.
 	sweep uint64
 }
 
@@ -89,35 +89,35 @@ type materializedResult struct {
 	skip  int // leading entries hidden by OFFSET
 	size  int // entries that a subscriber sees before any LoadOlder
 
-	family *family // nil unless it can share updates with similar queries; set once
+	family *family // shares updates with queries that differ only in bounds; may be nil; set once
 
-	memory memory.Account // see memory_result.go; closed when the last subscription ends
+	memory memory.Account // charged for the result's rows; closed when the last subscription ends
 
 	// updateLock is held while the result is updated, and guards the fields below.
 	// It is a channel so that waiting can be cancelled.
 	updateLock chan struct{}
 	maintainer maintainer
-	rerun      *predicate.Rerun // the query of the lock's holder; see Spec.RunOwnQuery
+	rerun      *predicate.Rerun // runs the statement for the subscriber that holds the lock
 	since      clock.Seq        // seq of the view that the maintainer last read
-	maxEntries int              // most entries requested in the last update
+	maxEntries int              // the limit on rows that the last update used
 	prev       *version
 	cur        *version
 	updatedAt  time.Time // time of the last update
 	lastDiff   []*Event  // cached events from prev to cur; nil until needed
-	sweep      uint64    // number of calls of retainedSize
+	sweep      uint64    // counts the calls of retainedSize, which marks entries with it
 
 	hasAppends bool // text was appended to one of the tables; guarded by updateLock
 
-	// For a query over ns.@members.t; see member_tables.go. shard.mu guards members,
-	// and updateLock guards the others.
+	// members has the group members whose rows changed since the last update, for a query over
+	// ns.@members.t. shard.mu guards it, and updateLock guards the next two fields.
 	members       memberChanges
-	ownSeq        clock.Seq // the seq assigned to the last update
+	ownSeq        clock.Seq // seq of the last update, which may be ahead of the shard's
 	touchedBefore clock.Seq // the value of touched when the last update began
 
 	// Guarded by shard.mu.
 	pos        clock.Seq // cur is the result at this seq; 0 before the first update
 	touched    clock.Seq // seq of the last commit that changed one of the tables
-	paused     bool      // the statement ran less than Options.RerunInterval ago
+	paused     bool      // updates wait until Options.RerunInterval after the last full run
 	pauseTimer *time.Timer
 }
 
@@ -168,7 +168,8 @@ type resultDelta struct {
 func (r *materializedResult) deltaFor(
 	ctx context.Context, s *Subscription, base *version, size, most int,
 ) (resultDelta, error) {
-	// A member's first version must not have rows that were deleted before they joined.
+	// A new subscriber to a result that a group shares forces an update. An older version could
+	// show rows that were deleted before the member joined.
 	first := base == nil && s.sharesGroupResult()
 	most = r.entriesFor(most)
 	outdated := func() bool { return most > r.maxEntries || first || !r.canSkipUpdate() }
@@ -204,10 +205,10 @@ func (r *materializedResult) deltaFor(
 	return d, err
 }
 
-// lockForUpdate acquires r.updateLock. If outdated then returns true, it also
-// acquires and returns one of the subscriber's computing slots. It releases the
-// lock while it waits for a slot; otherwise one member's slow queries would delay
-// the result for everybody who shares it. After an error, it holds neither.
+// lockForUpdate acquires r.updateLock. If outdated then returns true, it also acquires and returns
+// a slot of the semaphore that limits concurrent computations. It releases the lock while it waits
+// for a slot; otherwise one member's slow queries would delay the result for everybody who shares
+// it. After an error, it holds neither.
 func (r *materializedResult) lockForUpdate(
 	ctx context.Context, s *Subscription, outdated func() bool,
 ) (slot fair.Slot, err error) {
@@ -235,17 +236,17 @@ func (r *materializedResult) lockForUpdate(
 	}
 }
 
-// canSkipUpdate reports whether the current version can be delivered as it is,
-// because no table has changed or the result is paused after a whole run.
+// canSkipUpdate reports whether the current version can be delivered as it is, because no table has
+// changed or the whole statement ran less than Options.RerunInterval ago.
 func (r *materializedResult) canSkipUpdate() bool {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	return r.cur != nil && (r.paused || r.touched <= r.pos)
 }
 
-// refresh computes a new version with up to most entries, and charges s for the
-// time. If first is set, it reflects the current view. Otherwise it may reuse an
-// older update of the family that includes all published changes.
+// refresh computes a new version with up to most entries, and charges s for the time. If first is
+// set, the version reflects the current store view. Otherwise it may reuse an older update of a
+// similar query, provided that it includes all published changes.
 func (r *materializedResult) refresh(
 	ctx context.Context, s *Subscription, most int, first bool,
 ) error {
@@ -279,11 +280,13 @@ func (r *materializedResult) update(
 	}
 	entries, more, err := r.maintainer.maintain(ctx, rr, r.since, most)
 	usage.RowsRead += rr.rowsRead
-	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead) // not the reused entries
+	// Rows that were reused from the previous version do not count as returned.
+	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead)
 	if err != nil {
 		r.maintainer, r.since = r.newMaintainer(), 0
 		if m, ok := r.maintainer.(*incremental); ok && r.cur != nil && m.plan.Total == nil {
-			// Let the next update reuse these entries, so that they are not charged twice.
+			// The update failed. Let the next one reuse the current rows, so that their memory is
+			// not charged twice.
 			m.rows = r.cur.entries
 		}
 		r.memory.Set(r.retainedSize())
@@ -292,7 +295,9 @@ func (r *materializedResult) update(
 	r.since, r.maxEntries, r.updatedAt = rr.applied, most, r.hub.opts.Now()
 	r.setVersion(r.nextSeq(rr), entries, more)
 	r.memory.Set(r.retainedSize())
-	if endsPause { // endPause will find the result up to date, and notify nobody
+	// This update included changes that were waiting for Options.RerunInterval to pass. The timer
+	// will find nothing new, so notify the other subscribers now.
+	if endsPause {
 		r.notifyAll()
 	}
 	return nil
@@ -316,7 +321,8 @@ func (r *materializedResult) setVersion(seq clock.Seq, entries []*entry, more bo
 	r.pos = seq
 	r.keepTouchedLocked()
 	if r.ranWhole() && r.hub.opts.RerunInterval > 0 && len(r.group.subs) > 0 {
-		if r.pauseTimer != nil { // LoadOlder can run the statement during a pause
+		// LoadOlder can rerun the statement while the previous timer is still pending.
+		if r.pauseTimer != nil {
 			r.pauseTimer.Stop()
 		}
 		r.paused = true
@@ -332,8 +338,8 @@ func (r *materializedResult) ranWhole() bool {
 	return r.query.Rerun != nil
 }
 
-// endPause ends the pause after a whole run, and notifies the subscriptions if a
-// table has changed in the meantime.
+// endPause runs Options.RerunInterval after a run of the whole statement. It allows updates again,
+// and notifies the subscriptions if a table has changed in the meantime.
 func (r *materializedResult) endPause() {
 	if !r.hub.beginRead() {
 		return
@@ -398,7 +404,7 @@ func (r *materializedResult) makeEvents(
 		return nil, err
 	}
 	for i, reason := range reasons {
-		// Use r.pos, not cur.seq: rows may have expired from cur before the commit that removes them.
+		// Events carry r.pos, since a row can expire from cur before the commit that removes it.
 		events = append(events, r.diff.event(&moves[i], r.pos, reason))
 	}
 	events[len(events)-1].Commit = true
@@ -406,21 +412,21 @@ func (r *materializedResult) makeEvents(
 	return events, nil
 }
 
-// resultRead is a tableRead for a materialized result.
+// resultRead is one read of the store for a materialized result. It holds a view until closed.
 type resultRead struct {
 	tableRead
 	shard  ident.ShardID
 	memory *memory.Account // charged for new entries
 
 	rerun   *predicate.Rerun // runs the whole statement of a re-evaluated query
-	members memberChanges    // members that changed since the previous update
+	members memberChanges    // group members whose rows changed since the previous update
 
-	// If family is not nil, the maintainer may reuse a shared update that reaches at
-	// least the seq needed. It then sets applied to that update's seq.
+	// family, if not nil, links similar queries. The maintainer may reuse an update of theirs that
+	// reaches at least the seq needed, and then sets applied to that update's seq.
 	family *family
 	needed clock.Seq
 
-	// The cache of locate: its last argument and result.
+	// located and locations cache the last argument and result of the method locate.
 	located   *dirtyKeys
 	locations []liveshare.Location
 }

@@ -20,9 +20,8 @@ import (
 //     that never appends keeps receiving whole rows, also for an edit that makes a text longer.
 //   - Its row has all other columns, because a client may identify rows by any of them.
 
-// markAppends sets move.appends for the moves that only append text. base is the
-// version that they start from, the result at baseSeq.
-// The caller holds r.updateLock.
+// markAppends sets move.appends for the moves that only append text. base is the version that they
+// start from, the result at baseSeq. The caller holds r.updateLock.
 func (r *materializedResult) markAppends(
 	ctx context.Context, moves []move, base *version, baseSeq clock.Seq,
 ) (err error) {
@@ -46,8 +45,8 @@ func (r *materializedResult) markAppends(
 	return nil
 }
 
-// grownColumn returns the column that a move appends text to, or -1 if there is none or if anything
-// else but _seq changes.
+// grownColumn returns the index of the column that the row update m appends text to, or -1 if there
+// is none or if anything else but _seq changes.
 func (d *differ) grownColumn(m *move) int {
 	if m.old == nil || m.now == nil || m.moved {
 		return -1

@@ -19,7 +19,7 @@ type differ struct {
 	// hasKey is set if columns include the whole key, so that subscribers can find a
 	// row that has moved. Otherwise a move is sent as a Delete and an Insert.
 	hasKey    bool
-	wholeRows bool // predicate.Query.Whole: send whole rows, never an Append
+	wholeRows bool // send an updated row in full, even if text was only appended
 	// keyHidden is set if the query uses a key column's name for another value.
 	// Event.Old then has the projected row instead of the key.
 	keyHidden bool
@@ -70,7 +70,7 @@ type move struct {
 	// earlier steps applied. It is set only for ordered results.
 	at    int
 	moved bool // the updated row has changed its position
-	// appends is set if a computed row only gets more text; see result_append.go.
+	// appends is set if the update of a computed row only adds text to the end of one column.
 	appends bool
 }
 
@@ -133,8 +133,8 @@ func (d *differ) orderedMoves(old, now []*entry) []move {
 	return append(append(out, middle...), tail...)
 }
 
-// shiftMoves is a shortcut for middleMoves in the most common case: one row leaves at one end, and
-// it or another enters at the other end. It returns nil in all other cases.
+// shiftMoves returns the steps from old to now in the most common case, and otherwise nil: one row
+// leaves at one end, and it or another enters at the other. head is added to all positions.
 func (d *differ) shiftMoves(old, now []*entry, head int) []move {
 	last := len(old) - 1
 	var from, to int

@@ -27,8 +27,8 @@ type storedRow struct {
 	pk    []byte
 }
 
-// reasons returns the MatchReason for each move. before is the seq of the version
-// that the moves start from.
+// reasons returns, for each step of a difference, whether an existing row entered or left the
+// result, or "" if neither. before is the seq of the version that the steps start from.
 func (r *materializedResult) reasons(ctx context.Context, moves []move, before clock.Seq) (
 	[]MatchReason, error,
 ) {
@@ -124,14 +124,17 @@ func (rr *resultRead) existedAt(ctx context.Context, s storedRow, seq clock.Seq)
 	return found && !rec.Deleted, err
 }
 
-// keylessReason returns the reason for the removal of rows that identify no stored row.
+// keylessReason returns the MatchReason for removed result rows that can't be traced to a table
+// row, such as aggregates: Leave if no table row was deleted after the seq before, or else "".
 func (rr *resultRead) keylessReason(ctx context.Context, before clock.Seq) (MatchReason, error) {
 	q := rr.query
 	if q.Rerun != nil && len(q.Rerun.Reads) > 0 || readsMembers(q) {
-		return "", nil // some deletions are in the history of other shards
+		// The query also reads other shards, whose deletions can't be ruled out here.
+		return "", nil
 	}
 	if len(q.Columns) == 1 && q.Columns[0].Name == system.ColOwner {
-		return "", nil // for clients, Leave would mean that the user has left that group
+		// The row is only a group's id, so clients would take Leave to mean that the user left it.
+		return "", nil
 	}
 	for _, t := range q.Follows() {
 		if deleted, err := rr.mayHaveDeletions(ctx, t, before); err != nil || deleted {

@@ -37,7 +37,8 @@ var errNotRebuilt = errors.New("live: the result at the cursor can't be rebuilt"
 // canRebuild reports whether history alone determines what the subscriber had at a cursor.
 func (rs *resultSubscriber) canRebuild() bool {
 	q := rs.result.query
-	// Clients that set Query.Whole apply partial commits, so their cursor may not describe their rows.
+	// Clients that request whole rows also apply the events of an incomplete commit, so their rows
+	// may be ahead of their cursor. Expired rows are missing from history.
 	if q.Whole || slices.ContainsFunc(q.Follows(), hasTTL) {
 		return false
 	}
@@ -105,7 +106,8 @@ func (rs *resultSubscriber) rerunAt(
 	}
 	entries, _, err := past.maintainRows(ctx, rr, 0, rs.result.entriesFor(rs.size))
 	for i := 1; rr.query.Rerun.Ordered && i < len(past.rows); i++ {
-		if past.rows[i-1].sort == past.rows[i].sort { // the subscriber's order of ties is unknown
+		// Two rows tie in the ORDER BY, so it is unknown in which order the subscriber has them.
+		if past.rows[i-1].sort == past.rows[i].sort {
 			return nil, errNotRebuilt
 		}
 	}
@@ -188,10 +190,9 @@ func (rr *resultRead) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq
 	return past, changes.Err()
 }
 
-// predatesSchema reports whether a cursor may describe the rows of an earlier
-// definition of t. Subscriptions to an earlier definition can last for up to
-// maxAlterDelay after the change. That is harmless if the table's name and
-// columns stayed the same, as after CREATE INDEX or GRANT.
+// predatesSchema reports whether a cursor may describe the rows of an earlier definition of t.
+// Subscriptions to an earlier definition can last for up to maxAlterDelay after the change. That is
+// harmless if the table's name and columns stayed the same, as after CREATE INDEX or GRANT.
 func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
 	versions := t.Versions()
 	for i, v := range versions[1:] {
@@ -200,7 +201,8 @@ func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
 			return true
 		}
 	}
-	if len(t.Past) == 0 { // the earlier definition, if any, is unknown
+	// Without earlier definitions to compare, assume that t's last change altered its columns.
+	if len(t.Past) == 0 {
 		return cursor < clock.SeqAt(t.Changed.Add(maxAlterDelay))
 	}
 	return cursor < clock.SeqAt(t.Changed)

@@ -15,12 +15,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// resultSubscriber is the additional state of a subscription to a materialized
-// result. Such a subscription is never in the states live or lagging; after its
-// snapshot it is in liveResult.
+// resultSubscriber is the additional state of a subscription to a materialized result. Such a
+// subscription is never in the states live or lagging; after its snapshot it is in liveResult.
 type resultSubscriber struct {
-	result *materializedResult // set once, by shard.add
-	// ownRerun is the subscriber's own Query.Rerun if Spec.RunOwnQuery is set, and otherwise nil.
+	result *materializedResult // the result that it subscribes to; set once, by shard.add
+	// ownRerun runs the shared query as this subscriber. It is nil unless Spec.RunOwnQuery is set.
 	ownRerun *predicate.Rerun
 
 	runOverlaid overlaidRun // runs the query on past rows, to resume from a cursor
@@ -35,7 +34,7 @@ type resultSubscriber struct {
 	nameBytes int
 
 	// Guarded by shard.mu.
-	pos           clock.Seq // version is the result at this seq
+	pos           clock.Seq // the subscriber has the result as of this seq
 	sharedVersion *version  // a copy of version that other goroutines may read
 	updatedAt     time.Time // when the result was updated to sharedVersion
 	log           evaluationLog
@@ -58,7 +57,7 @@ func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) err
 		s.emitEndLocked()
 	case current == liveResult && len(s.out) == 0:
 		due = rs.outdated || rs.olderWanted > 0
-		rs.outdated = false // a change from now on sets it again
+		rs.outdated = false // cleared before the update, so that a change during it is not lost
 	}
 	s.shard.mu.Unlock()
 	if !due || len(s.out) > 0 || !s.hub.beginRead() {
@@ -188,14 +187,16 @@ func (rs *resultSubscriber) resume(ctx context.Context, s *Subscription) error {
 	from := *s.opts.From
 	why := CursorUnknown
 	ok, err := s.allowsCursor(from)
-	// Read history only if access is allowed, because an error of the filter could quote a past row.
+	// Read history only if the subscriber may resume from this cursor. Otherwise an error from the
+	// query's filter could reveal a past row.
 	if ok {
 		why, err = rs.result.resyncReason(ctx, s, from, d.pos)
 	}
 	if err != nil {
 		return err
 	}
-	// A result that pauses after a whole run may be older than the cursor.
+	// Rebuild the result at the cursor if the subscriber has missed changes. The cursor may also be
+	// ahead of the result, whose updates wait for Options.RerunInterval.
 	missed := why == StateNotKept && 0 < from && from < d.pos && rs.canRebuild()
 	if missed {
 		if d.version, err = rs.versionAt(ctx, s, from); err != nil {
@@ -265,7 +266,8 @@ func (rr *resultRead) resyncReason(
 	if floor, err := rows.HistoryFloor(rr.view, rr.user); err != nil || lo < floor {
 		return HistoryTrimmed, err
 	}
-	if t.TTL > 0 { // history doesn't show which rows have expired since
+	// Rows may have expired since the cursor, and history does not record that.
+	if t.TTL > 0 {
 		return StateNotKept, nil
 	}
 	changes := rows.Changes(ctx, rr.view, rr.user, lo)
@@ -335,11 +337,10 @@ func windowOffset(q *predicate.Query) (offset int, windowed bool) {
 	return 0, false
 }
 
-// LoadOlder extends the window of a query with ORDER BY and LIMIT by the next count
-// rows, and calls Notify. The rows arrive as a [Batch], and their changes are delivered
-// from then on. It returns LIVE_UNSUPPORTED_QUERY if the query has no window, and
-// INVALID_PARAMETER if count is less than 1 or the window would exceed
-// Options.WindowRows.
+// LoadOlder extends the window of a query with ORDER BY and LIMIT by the next count rows, and calls
+// Notify. The rows arrive as a [Batch], and their changes are delivered from then on. It returns
+// LIVE_UNSUPPORTED_QUERY if the query has no window, and INVALID_PARAMETER if count is less than 1
+// or the window would exceed Options.WindowRows.
 func (s *Subscription) LoadOlder(count int) error {
 	if s.via != nil {
 		return s.via.LoadOlder(count)

@@ -100,8 +100,8 @@ func isCompiled(q *predicate.Query) bool {
 	return q.Match != nil && (q.Project != nil || q.Groups != nil)
 }
 
-// validIncremental reports whether r.Incremental is complete. A table without a source,
-// for example, would have its changes ignored.
+// validIncremental reports whether r's plan for incremental updates is complete. For example, it
+// must list each of the query's tables as a source, or that table's changes would be ignored.
 func validIncremental(r *predicate.Rerun) bool {
 	plan := r.Incremental
 	for _, t := range r.Follows {

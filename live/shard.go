@@ -16,10 +16,10 @@ type shard struct {
 
 	mu     sync.Mutex
 	feeds  map[feedKey]*feed
-	groups map[groupKey]*queryGroup // one map for all feeds, because most have one group
-	// watched lists, for each feed, the materialized results that depend on it.
+	groups map[groupKey]*queryGroup // all queries of the shard; most tables have only one per owner
+	// watched lists the materialized results that depend on each owner's rows of each table.
 	watched map[feedKey][]*materializedResult
-	// families link the results whose queries differ only in their bounds.
+	// families let the results of queries that differ only in range bounds share their updates.
 	families map[groupKey]*family
 	// published is the highest applied seq passed to Publish. A subscription that
 	// has read history up to it has missed nothing, and can become live.
@@ -30,7 +30,7 @@ type shard struct {
 	expired      expiredList
 	firstViewSeq clock.Seq
 	starts       startList
-	// queuedSeq is the seq up to which Publish has added events to the queues of live subscriptions.
+	// queuedSeq is the seq up to which Publish has queued events for the live subscriptions.
 	queuedSeq clock.Seq
 }
 
@@ -41,26 +41,26 @@ type feedKey struct {
 
 // feed holds the query groups that subscribe to one owner's rows of one table.
 type feed struct {
-	groups  int                      // number of query groups
-	scanned []*queryGroup            // groups that evaluate every change
-	byValue map[indexKey]*valueIndex // groups that are found by an equality filter
-	job     *feedJob                 // set only while collectJobs runs
+	groups  int                      // number of distinct queries
+	scanned []*queryGroup            // queries that evaluate every change
+	byValue map[indexKey]*valueIndex // queries with equality filters, by the filtered columns
+	job     *feedJob                 // collects the changes of one Publish; nil outside collectJobs
 }
 
 type groupKey struct {
 	feed    feedKey
 	text    string
 	version ident.SchemaVersion
-	whole   bool // predicate.Query.Whole: send whole rows, never an Append
+	whole   bool // the query sends updated rows in full, even if text was only appended
 }
 
-// queryGroup is the set of subscriptions with the same query and feed. They share
+// queryGroup is the set of subscriptions with the same query over the same owner's rows. They share
 // its events. It is unrelated to groups of users and to GROUP BY.
 type queryGroup struct {
 	key          groupKey
-	scanIndex    int // index in feed.scanned, if the group is in it
+	scanIndex    int // index in feed.scanned, if the query has no equality filter
 	query        *predicate.Query
-	subs         []*Subscription // the live subscriptions come first
+	subs         []*Subscription // all subscriptions; those in the state live come first
 	live         int             // number of live subscriptions
 	backlog      backlog
 	result       *materializedResult // nil if the query only filters and projects
@@ -98,7 +98,8 @@ func newShard(id ident.ShardID) *shard {
 func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if s.state == ended { // Subscribe still returns s, whose methods need its query
+	// s ended before it was registered. Subscribe still returns it, and its methods need the query.
+	if s.state == ended {
 		s.group = &queryGroup{query: q}
 		if s.resultSub != nil {
 			s.resultSub.result = &materializedResult{query: q}
@@ -141,7 +142,8 @@ func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	g.subs = g.subs[:last]
 	s.slot = -1
 	if last > 0 {
-		if g.result != nil { // s may have been paying for the result
+		// s may have been paying for the shared result's memory, so charge a remaining subscriber.
+		if g.result != nil {
 			heir = g.subs[0]
 			g.result.memory.Transfer(heir.payer)
 		}

@@ -18,15 +18,15 @@ const maxSharedEvents = 8
 // would have built an equal one. Comparing the queries' text instead would have to account for
 // parameters, policies and CURRENT_USER() in the select list.
 type sharedEvents struct {
-	// enabled is set for the last change of a commit. For an earlier one, Event.Commit depends
-	// on which of the later changes a query matches.
+	// enabled allows sharing, and is set only for the last change of a commit. For an earlier one,
+	// Event.Commit depends on which of the later changes a query matches.
 	enabled bool
 	events  []sharedEvent
 }
 
 type sharedEvent struct {
 	from  projectedChange
-	event *Event // nil if no projected column has changed
+	event *Event // the event to share; nil if no selected column has changed
 }
 
 // projectedChange is a change as one query sees it.
@@ -36,8 +36,7 @@ type projectedChange struct {
 	old, now []value.Value // the projected rows, or empty where the row does not match
 }
 
-// eventFor returns the event of p, which projects the current change of im. It does not retain
-// p's rows.
+// eventFor returns the event for p, one query's view of the change in im. p's rows are not kept.
 func (s *sharedEvents) eventFor(p projectedChange, im *images) *Event {
 	for i := range s.events {
 		if s.events[i].from.equal(&p) {

@@ -26,7 +26,7 @@ type snapshot struct {
 	// With LastRows, a backward scan first finds the key at which the snapshot
 	// starts. seeking is true until it has.
 	seeking bool
-	noRows  bool   // LastRows is 0: only the end of the existing rows is needed
+	noRows  bool   // LastRows is 0, so the scan only finds where the existing rows end
 	left    int    // rows that the backward scan has yet to find
 	below   []byte // the backward scan continues below this key; nil at first
 
@@ -54,7 +54,8 @@ func (r *storeRead) load(ctx context.Context) error {
 		}
 	}
 	if visible != nil {
-		r.expiredBelow = visible.expiredBelow // all pages use the same expiry cutoff
+		// Use the first page's expiry cutoff, so that all pages agree on which rows have expired.
+		r.expiredBelow = visible.expiredBelow
 	}
 	if err := r.checkHistory(snap.seq); err != nil {
 		return err

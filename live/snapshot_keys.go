@@ -53,8 +53,8 @@ func inKeyOrder(path *predicate.Path) bool {
 	return path.Branches == nil && (path.Index == nil || path.KeyPrefix != nil || path.Prefixes != nil)
 }
 
-// clipPath restricts a path in primary key order to a span of primary keys. A
-// path through an index may also return the key span.Hi.
+// clipPath restricts an access path that returns rows in primary key order to a span of primary
+// keys. If the path uses an index, it may also return the key span.Hi.
 func clipPath(path *predicate.Path, span table.Span) *predicate.Path {
 	clipped := &predicate.Path{Index: path.Index, Prefixes: path.Prefixes, Reverse: span.Reverse}
 	prefixes := path.Prefixes
@@ -92,7 +92,7 @@ type keyList struct {
 	span    table.Span
 	most    int // maximum number of index entries or changes to read
 	list    [][]byte
-	last    []byte // the list ends with this key; nil if it covers the span
+	last    []byte // the last key that list covers; nil if it covers the whole span
 	tooMany bool
 }
 
@@ -108,8 +108,8 @@ func (k *keyList) add(pk []byte) {
 	}
 }
 
-// addFound adds the primary keys that a path finds through its index or its
-// branches. It sets tooMany if there are more than k.most.
+// addFound adds the primary keys that an access path finds through its index, or through the
+// branches of an OR. It sets tooMany if there are more than k.most.
 func (k *keyList) addFound(ctx context.Context, path *predicate.Path, wanted int) error {
 	if path.Branches == nil {
 		return k.addKeys(ctx, path, wanted)

@@ -22,10 +22,12 @@ func sameViews(a, b *predicate.Query) bool {
 // predatesViews reports whether a cursor may describe the rows of an earlier definition of one of
 // the query's views.
 func predatesViews(cursor *clock.Seq, q *predicate.Query) bool {
-	// Each shard counts its own seqs, so they can't be compared with Since within a millisecond.
+	// A view's seq may come from another shard than the cursor. Seqs of different shards can be
+	// compared only by their time, to the millisecond.
 	margin := time.Millisecond
 	if q.Kind() != predicate.Rows {
-		margin = maxAlterDelay // the margin that predatesSchema uses for tables
+		// A materialized result may use the old definition for this long after the change.
+		margin = maxAlterDelay
 	}
 	return cursor != nil && slices.ContainsFunc(q.Views, func(v *ddl.View) bool {
 		return *cursor < clock.SeqAt(v.Since.Time().Add(margin))

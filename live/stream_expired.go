@@ -20,7 +20,7 @@ type expiredRow struct {
 	feed    feedKey
 	seq     clock.Seq // when the row was removed or replaced
 	removed bool      // true if removed, false if replaced by an insert
-	last    bool      // the last change of its commit for this feed
+	last    bool      // the last change of its commit for this table and owner
 	pk      []byte
 	old     row.Record
 }
@@ -55,7 +55,7 @@ func (l *expiredList) add(c *Change) {
 	l.rows = slices.Clone(l.rows[first:])
 }
 
-// between returns the rows of a feed that were removed or replaced in (lo, hi].
+// between returns the expired rows of one table and owner removed or replaced in (lo, hi].
 func (l *expiredList) between(f feedKey, lo, hi clock.Seq) []expiredRow {
 	first := sort.Search(len(l.rows), func(i int) bool { return l.rows[i].seq > lo })
 	var out []expiredRow

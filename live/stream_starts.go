@@ -7,8 +7,8 @@ import "github.com/kalamdb/kalamdb-go/commons/clock"
 // subscriber it came from. So each shard records where subscribers started. One that
 // resumes from a later cursor receives a Resync when a row that it may lack is removed.
 
-// streamStart records that a subscriber to a feed started at the seq from,
-// without the row versions older than expiredBelow.
+// streamStart records that a subscriber to a STREAM table started at the seq from, without the row
+// versions older than expiredBelow, which had already expired.
 type streamStart struct {
 	feed               feedKey
 	from, expiredBelow clock.Seq
@@ -19,7 +19,7 @@ const maxStarts = 1024
 // startList has a shard's most recent streamStarts, oldest first. shard.mu guards it.
 type startList struct {
 	list   []streamStart
-	merged streamStart // a summary of the dropped starts, which applies to every feed
+	merged streamStart // a summary of the entries dropped from list; applies to every table
 }
 
 func (l *startList) add(s streamStart) {
@@ -59,7 +59,8 @@ func (l *startList) missingBelow(f feedKey, cursor clock.Seq) (expired clock.Seq
 func (r *storeRead) recordSnapshotStart(seq clock.Seq) {
 	ttl := r.query.Table.TTL
 	now := r.hub.opts.Now()
-	if at := r.applied.Time(); at.After(now) { // expiry follows the commits' clock, if it is ahead
+	// Rows expire by the time of the latest commit, if that is ahead of the local clock.
+	if at := r.applied.Time(); at.After(now) {
 		now = at
 	}
 	sh := r.sub.shard
@@ -77,7 +78,8 @@ func (r *storeRead) recordResume(cursor clock.Seq) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	v.unknownBelow = sh.starts.missingBelow(r.feed(), cursor)
-	// The subscriber started on another node or before a restart, so its start was not recorded here.
+	// If the subscriber started on another node or before a restart, there is no record of the rows
+	// that it got. Assume that it may lack any row that has expired by now.
 	if cursor < sh.firstViewSeq || r.sub.silentResume {
 		v.unknownBelow = r.expiredBelow
 	}

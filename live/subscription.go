@@ -56,17 +56,17 @@ type Info struct {
 // Subscription is one subscriber's live query. Only one goroutine at a time may call
 // Poll, Progress or Settled; the other methods are safe for concurrent use.
 type Subscription struct {
-	via      Follower // if not nil, the methods delegate to it; see Via
+	via      Follower // if not nil, the methods delegate to it, as for rows on another node
 	hub      *Hub
 	shard    *shard
 	id       ident.LiveID
 	owner    ident.UserID
 	user     ident.UserID // the owner of the subscribed rows
 	member   ident.UserID // the group member it reads as, or ""
-	may      func() error // rechecks access; see Spec.May
-	ofGroups bool         // a query over all groups; see Spec.OfGroups
-	part     bool         // one group of such a query; see Spec.Part
-	regroup  atomic.Bool  // set by Hub.Regroup, cleared by Regrouped
+	may      func() error // returns an error once the subscriber may no longer read the rows
+	ofGroups bool         // represents a query over all of the owner's groups; has no rows itself
+	part     bool         // reads one group's rows for a query over all of the owner's groups
+	regroup  atomic.Bool  // the owner has joined or left a group since Regrouped was called
 	peer     string
 	sql      string // the query's original text
 	table    ident.TableID
@@ -74,7 +74,7 @@ type Subscription struct {
 	budget   *Budget // Spec.Budget: limits the queued bytes of the whole socket
 	payer    memory.Payer
 	memory   memory.Account // charged for the state retained between polls
-	charge   *queryCharge   // the charge for the compiled query; nil if it is free
+	charge   *queryCharge   // shared memory charge for the compiled query; nil if it is free
 	wakeup   func()
 	ask      func() // checks that the client is still connected
 	created  time.Time
@@ -88,11 +88,11 @@ type Subscription struct {
 	polling      atomic.Bool
 	silentResume bool              // resume without sending an empty Ready batch
 	out          []Message         // messages that Poll has yet to return
-	held         *Event            // last event read from history; see eventBuilder
-	round        *conflationRound  // the catch-up round in progress, if any
-	snap         *snapshot         // nil unless resuming, loading or waiting
-	visible      *visibleSet       // nil if the subscriber has all matching rows
-	resultSub    *resultSubscriber // nil unless the result is materialized; set once
+	held         *Event            // event withheld until it is known whether it ends its commit
+	round        *conflationRound  // the catch-up in progress under the policy Conflate, if any
+	snap         *snapshot         // progress of the snapshot; nil once it is loaded
+	visible      *visibleSet       // the matching rows that the subscriber has; nil for all
+	resultSub    *resultSubscriber // state for a materialized result, or else nil; set once
 
 	largeRows largeRowClaim
 
@@ -100,7 +100,7 @@ type Subscription struct {
 	group     *queryGroup
 	slot      int // index in group.subs, or -1 if not in it
 	state     state
-	queuePos  *backlogNode // the next event to take from group.backlog, while live
+	queuePos  *backlogNode // the next event to take from the query's shared queue, while live
 	liveAfter clock.Seq    // queued events up to this seq were already read from history
 	pos       clock.Seq    // while lagging, history has been read up to this seq
 	known     Known        // what the subscriber has received
@@ -218,9 +218,8 @@ func (s *Subscription) Info() Info {
 // If more is true, call Poll again as soon as there is room for more messages.
 // Otherwise, wait for Spec.Notify.
 //
-// Poll never waits for changes. While the subscription is loading its snapshot or
-// catching up, each call reads a bounded amount from the store, so it may return no
-// messages with more set to true.
+// Poll never waits for changes. While the subscription is loading its snapshot or catching up, each
+// call reads a bounded amount from the store, so it may return no messages with more set to true.
 //
 // If ctx ends, Poll returns an error; nothing is lost, and Poll may be called again.
 // Any other failure ends the subscription with a final [Ended] message.
@@ -276,9 +275,9 @@ func (s *Subscription) fillOutput(ctx context.Context, most int) error {
 	return s.read(ctx, current, most)
 }
 
-// dequeueLocked moves up to most events from the backlog to s.out, and skips those
-// that were already read from history. Removals of expired rows can share a seq.
-// They are always taken together, because a replay can only start after a whole seq.
+// dequeueLocked moves up to most events from the queue to s.out, and skips those that were already
+// read from history. Removals of expired rows can share a seq. They are always taken together,
+// because a replay can only start after a whole seq.
 func (s *Subscription) dequeueLocked(most int) {
 	at, bytes, last := s.queuePos, 0, clock.Seq(0)
 	for ; at.event != nil && (at.event.Seq == last ||
@@ -314,8 +313,8 @@ func (s *Subscription) takeOutput(most int) ([]Message, bool) {
 	now := s.hub.opts.Now()
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
-	// The subscription ended during the read, whose data may already have been
-	// partly removed. Discard the messages.
+	// If the subscription ended during this Poll, the data that it read may already have been
+	// partly removed. Discard the messages; the next Poll returns Ended.
 	if s.state == ended && !s.endSent {
 		s.out = nil
 		return nil, true
@@ -426,8 +425,8 @@ func (s *Subscription) finish(why EndReason, err error) {
 		s.hub.unregister(s)
 		s.notify()
 	}
-	// The heir now pays for the shared result. It must not be left with more than
-	// its limit allows for groups that it doesn't trust.
+	// heir, another subscriber, now pays for the shared result's memory. End it too if that exceeds
+	// its lower limit for the data of groups that it does not trust.
 	if heir != nil {
 		if err := heir.resultSub.result.memory.CheckUntrusted(heir.payer); err != nil {
 			heir.finish(Failed, err)
@@ -469,7 +468,9 @@ func (s *Subscription) enforceLimitsLocked(added int, newest clock.Seq) bool {
 	first := s.queuePos.event.Seq
 	stalled := newest-first > stallSpan && s.opts.Policy != Disconnect
 	if events == 1 && bytes > most && s.hub.total.Over() {
-		s.fallBehindLocked(first) // the subscriber is not slow, but there is no room for the event
+		// A single large event does not fit while the hub is short of memory. The subscriber is not
+		// slow, so it reads the event from history, whatever its policy.
+		s.fallBehindLocked(first)
 		return false
 	}
 	if events == 1 || within && !stalled && events <= opts.QueueEvents && bytes <= most {

@@ -29,18 +29,18 @@ const (
 	// The remaining outcomes apply only to materialized results. For those, Conflated
 	// means that a row in a window changed again before the result was updated.
 	Pending   Outcome = "pending"   // the result does not include the change yet
-	Evaluated Outcome = "evaluated" // the result includes the change; its events are forgotten
-	Shown     Outcome = "shown"     // the row, or its group, is in the subscriber's result
-	Hidden    Outcome = "hidden"    // the row, or its group, is not in the subscriber's result
+	Evaluated Outcome = "evaluated" // the result includes the change; its events are not logged
+	Shown     Outcome = "shown"     // the row, or its GROUP BY group, is in the result
+	Hidden    Outcome = "hidden"    // the row, or its GROUP BY group, is not in the result
 )
 
-// Step describes one change to a row and its outcome; see [Hub.Trace].
+// Step describes one change to a row, and how a subscription handled it. [Hub.Trace] returns them.
 type Step struct {
 	Seq     clock.Seq
 	Op      ChangeType // the change to the row itself
 	Outcome Outcome
 	Type    ChangeType  // the change to the query's result; "" if none
-	Reason  MatchReason // as in Event
+	Reason  MatchReason // whether an existing row entered or left the result; "" if neither
 	// At is when the change was delivered. It is zero if the change was not delivered,
 	// or the time is no longer known.
 	At time.Time
@@ -55,12 +55,12 @@ type delivery struct {
 	at  time.Time
 }
 
-// maxLogEntries is the number of recent deliveries or evaluations that a
-// subscription retains for Trace.
+// maxLogEntries is the number of recent event deliveries or result updates that a subscription
+// retains, so that [Hub.Trace] can report what happened to a row's changes.
 const maxLogEntries = 32
 
-// deliveryLog is a ring buffer of a subscription's latest deliveries, for Trace.
-// It grows on demand, up to maxLogEntries.
+// deliveryLog is a ring buffer of the times at which a subscription's latest events were delivered,
+// which [Hub.Trace] reports. It grows on demand, up to maxLogEntries.
 type deliveryLog struct {
 	entries []delivery
 	next    int // the index to overwrite next, once entries is full
@@ -144,7 +144,7 @@ func (t *tracer) trace(ctx context.Context, most int) (steps []Step, err error) 
 		before := last
 		last = &versions[i]
 		if i == 0 && (len(versions) > most || last.Seq <= floor) {
-			continue // the previous version is unknown, so the change can't be classified
+			continue // the row's earlier state is unknown, so its oldest change is left out
 		}
 		next := clock.Seq(0)
 		if i+1 < len(versions) {
@@ -203,8 +203,8 @@ func (r *storeRead) versions(ctx context.Context, pk []byte, most int) (
 	return out, nil
 }
 
-// traceChange returns the Step for a row's change from before to after. next is
-// the seq of the row's next change, or 0 if there is none.
+// traceChange reports how the subscription handled a row's change from before to after. next is the
+// seq of the row's next change, or 0 if there is none.
 func (t *tracer) traceChange(before, after *row.Record, next clock.Seq) (Step, error) {
 	step := Step{Seq: after.Seq, Op: Update}
 	before = unlessDeleted(before)

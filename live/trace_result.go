@@ -12,9 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// loggedEvent summarizes one event of a materialized result, for Trace.
+// loggedEvent summarizes one event of a materialized result, so that [Hub.Trace] can report it.
 type loggedEvent struct {
-	id     uint64 // a hash, because entry.id may be as large as the row
+	id     uint64 // hash of the result row's id, which itself may be as large as the row
 	change ChangeType
 	reason MatchReason
 }
@@ -27,8 +27,8 @@ var idSeed = maphash.MakeSeed()
 
 func hashID(id string) uint64 { return maphash.String(idSeed, id) }
 
-// evaluation records one update of a subscription to a newer version of its
-// materialized result, for Trace.
+// evaluation records one update of a subscription to a newer version of its materialized result, so
+// that [Hub.Trace] can report when a change was delivered.
 type evaluation struct {
 	pos       clock.Seq // the new version is the result at this seq
 	updatedAt time.Time // when the result was updated to pos
@@ -37,7 +37,7 @@ type evaluation struct {
 	logged    []loggedEvent // the first maxEventsPerUpdate events
 }
 
-// evaluationLog has a subscription's latest evaluations, ordered by pos.
+// evaluationLog records a subscription's latest updates to newer result versions, oldest first.
 type evaluationLog struct {
 	entries   []evaluation
 	truncated bool // older evaluations have been dropped
@@ -46,7 +46,8 @@ type evaluationLog struct {
 
 func (l *evaluationLog) add(d resultDelta, q *predicate.Query) {
 	e := evaluation{pos: d.pos, updatedAt: d.updatedAt, events: len(d.events)}
-	if q.Rerun == nil { // a trace can't find the entries of a re-evaluated query
+	// Log no events of a re-evaluated query: Hub.Trace can't match its result rows to table rows.
+	if q.Rerun == nil {
 		for _, m := range d.events[:min(len(d.events), maxEventsPerUpdate)] {
 			e.logged = append(e.logged, loggedEvent{hashID(m.id), m.Type, m.Reason})
 		}
@@ -58,15 +59,14 @@ func (l *evaluationLog) add(d resultDelta, q *predicate.Query) {
 	l.entries = append(l.entries, e)
 }
 
-// markDelivered records when Poll returned the last event of the latest evaluation. rs may be nil.
+// markDelivered logs when Poll returned the last event of the latest result update. rs may be nil.
 func (rs *resultSubscriber) markDelivered(at time.Time) {
 	if rs != nil && len(rs.log.entries) > 0 {
 		rs.log.entries[len(rs.log.entries)-1].at = at
 	}
 }
 
-// find returns the first evaluation that includes the change with this seq, or
-// nil if that is not in the log.
+// find returns the first logged result update that includes the change with this seq, or nil.
 func (l *evaluationLog) find(seq clock.Seq) *evaluation {
 	i, _ := slices.BinarySearchFunc(l.entries, seq, func(e evaluation, seq clock.Seq) int {
 		return cmp.Compare(e.pos, seq)
@@ -96,7 +96,7 @@ func (e *evaluation) outcome(ids []string) (Outcome, loggedEvent) {
 	return Delivered, event
 }
 
-// recordForTrace records that the subscriber is receiving d, so that Trace can report it.
+// recordForTrace logs that the subscriber is receiving the update d, for [Hub.Trace] to report.
 func (rs *resultSubscriber) recordForTrace(s *Subscription, d resultDelta) {
 	s.shard.mu.Lock()
 	defer s.shard.mu.Unlock()
@@ -218,9 +218,9 @@ func (t *tracer) groupReason(ids []string) MatchReason {
 	return ""
 }
 
-// finalStep returns the Step that reports whether, and where, the row is in the
-// subscriber's result. last is the row's current version, or nil. known is false
-// while the snapshot is loading, and for a re-evaluated query.
+// finalStep returns the last item of a row's trace, which reports whether, and where, the row is in
+// the subscriber's result. last is the row's current version, or nil. known is false while the
+// snapshot is loading, and for a re-evaluated query.
 func (t *tracer) finalStep(last *row.Record) (step Step, known bool, err error) {
 	s, rs := t.sub, t.sub.resultSub
 	var id string

@@ -11,9 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// valueIndex indexes the query groups of a feed that filter the same columns by
-// equality, such as "room = $1", by the values that they select. A change then costs
-// one lookup for its old row and one for its new row, however many groups there are.
+// valueIndex indexes the queries that filter the same columns by equality, such as "room = $1", by
+// the values that they select. A change then costs one lookup for its old row and one for its new
+// row, however many queries there are.
 type valueIndex struct {
 	table   *ddl.Table
 	columns []predicate.Equal // the filtered columns; Equal.Value is unused here
@@ -106,8 +106,8 @@ type lookup struct {
 	all    bool
 }
 
-// computeLookups computes the keys of each change in each index, with no lock
-// held. Indexes that exceed the budget are moved to j.unindexed.
+// computeLookups computes the keys of each change in each index of equality filters, with no lock
+// held. Indexes that exceed the work budget are moved to j.unindexed.
 func (j *feedJob) computeLookups(im *images) {
 	for i := 0; i < len(j.changes) && len(j.indexes) > 0; i++ {
 		c := j.changes[i]
@@ -176,8 +176,8 @@ func (x *valueIndex) values(row []value.Value) string {
 	return string(key)
 }
 
-// findLocked adds to the job the query groups that its lookups find and that have live
-// subscriptions. If the budget runs out, all groups of the affected indexes are added as postponed.
+// findLocked adds to the job the queries that its lookups find and that have live subscriptions. If
+// the work budget runs out, all queries of the affected indexes read the changes from history.
 func (j *feedJob) findLocked() {
 	if len(j.lookups)+len(j.unindexed) == 0 {
 		return
@@ -204,7 +204,8 @@ func (j *feedJob) findLocked() {
 		}
 	}
 	for _, l := range j.lookups {
-		if j.budget.exhausted() { // the remaining changes may affect any group
+		// The remaining changes may affect any indexed query, so all must read history.
+		if j.budget.exhausted() {
 			j.unindexed = append(j.unindexed, j.indexes...)
 			break
 		}
