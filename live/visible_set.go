@@ -5,8 +5,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// visibleSet tracks which of the matching rows a subscriber has, when that is not all of
-// them: LastRows omitted some, or rows of a STREAM table had expired but were still
+// visibleSet tracks which of a query's matching rows a subscriber has, when that is not all of
+// them: the LastRows option omitted some, or rows of a STREAM table had expired but were still
 // stored. Changes to the other rows are not delivered. Only the polling goroutine uses it.
 type visibleSet struct {
 	// firstKey is the first primary key of a snapshot that LastRows limited, or "" if no rows
@@ -16,15 +16,15 @@ type visibleSet struct {
 	// The memory of extraKeys and of pages, in bytes.
 	extraBytes, pageBytes int
 
-	// For a STREAM table, the subscriber lacks the row versions with a seq between
-	// resumeSeq and expiredBelow, which had expired when it subscribed. Of the
-	// versions up to resumeSeq, it may or may not have those below unknownBelow.
-	// uncertain is set when one of these changes, and forces a Resync.
+	// In a STREAM table, the subscriber lacks the row versions with a seq between resumeSeq (its
+	// cursor) and expiredBelow, which had expired when it subscribed. It may or may not have those
+	// up to resumeSeq and below unknownBelow. A change to such a row sets uncertain, which forces
+	// the subscriber to start again from a new snapshot (a Resync).
 	resumeSeq, expiredBelow, unknownBelow clock.Seq
 	uncertain                             bool
 
 	snapshotSeq clock.Seq  // seq of the snapshot; 0 if there was none
-	pages       []pageRead // the snapshot pages of a STREAM table, until the replay ends
+	pages       []pageRead // key ranges of a STREAM table's snapshot, until history is replayed
 
 	// skippedRemoval is set if the current commit removed rows that the subscriber
 	// lacks. It must then receive a cursor after the commit, because on resuming
@@ -34,8 +34,7 @@ type visibleSet struct {
 	held *Event // the latest visible event, held back until its commit ends
 }
 
-// pageRead records that the snapshot page that ends before the key below was read
-// from the view with the seq at.
+// pageRead is one page of a snapshot: it has the keys less than below, as of the seq at.
 type pageRead struct {
 	below []byte // nil for the last page
 	at    clock.Seq
@@ -103,7 +102,9 @@ func (v *visibleSet) filter(e *Event) *Event {
 	if e.Type != Insert && e.oldSeq != 0 {
 		lacks := v.lacks(e.oldSeq)
 		switch {
-		case v.mayLack(e.oldSeq), lacks && e.Append != nil: // an Append lacks the values for an Insert
+		// The subscriber needs a new snapshot if it is unknown whether it has the old row, or if it
+		// lacks the row and the event has only appended text, from which no Insert can be built.
+		case v.mayLack(e.oldSeq), lacks && e.Append != nil:
 			v.uncertain = true
 			return nil
 		case lacks && e.Type == Delete:
@@ -136,8 +137,8 @@ func (v *visibleSet) filter(e *Event) *Event {
 	return e
 }
 
-// emit adds an event to the output, after filtering it by the visible set. If a
-// commit's last event is filtered out, the previous one is marked Commit instead.
+// emit adds an event to the output, unless it concerns a row that the subscriber lacks. If a
+// commit's last event is omitted, the previous one is marked as the end of the commit instead.
 func (s *Subscription) emit(e *Event) {
 	v := s.visible
 	if v == nil {
@@ -158,8 +159,8 @@ func (s *Subscription) emit(e *Event) {
 	}
 }
 
-// endCommit emits the event that the visible set holds back, marked Commit. If
-// there is none but a removal was skipped, it emits a Progress with seq.
+// endCommit emits a commit's last visible event, which emit has delayed to mark it as the last. If
+// there is none, but the commit removed rows that the subscriber lacks, it emits the cursor seq.
 func (s *Subscription) endCommit(seq clock.Seq) {
 	v := s.visible
 	if v == nil || v.uncertain {

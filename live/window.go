@@ -24,7 +24,7 @@ type window struct {
 	capacity int      // maximum number of rows, including the reserve
 }
 
-// A window's reserve is a quarter of its size, within these bounds.
+// Bounds on a window's reserve: the rows stored beyond its LIMIT, normally a quarter of the LIMIT.
 const (
 	minReserve = 8
 	maxReserve = 256
@@ -127,7 +127,8 @@ func (w *window) offer(rr *resultRead, pk []byte, rec row.Record, decoded []valu
 		return decoded, err
 	}
 	at, _ := slices.BinarySearchFunc(w.rows, sort, bySort)
-	if at == len(w.rows) && !w.complete { // rows that aren't stored may sort before it
+	// The row sorts after all stored rows, so its position among the unstored ones is unknown.
+	if at == len(w.rows) && !w.complete {
 		return decoded, nil
 	}
 	e, err := newEntry(rr.query, pk, sort, rec, vals)
@@ -190,7 +191,7 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 func (w *window) fill(ctx context.Context, rr *resultRead) error {
 	w.rows = nil
 	read := func(path *predicate.Path, budget int) (bool, error) {
-		for _, e := range w.rows { // release the rows of an abandoned attempt
+		for _, e := range w.rows { // uncharge the rows of an earlier attempt that was given up
 			rr.memory.Shrink(e.size())
 		}
 		return w.fillFrom(ctx, rr, path, budget)
@@ -198,9 +199,8 @@ func (w *window) fill(ctx context.Context, rr *resultRead) error {
 	return rr.readBest(ctx, rr.query.Path, w.capacity, read)
 }
 
-// fillFrom fills the window from at most budget rows of a path, and returns false
-// if those were not enough. It stops early once the path's order shows that no
-// later row can belong in the window.
+// fillFrom fills the window by reading at most budget rows through path (an index or key range),
+// and returns false if that was too few. It stops once the order shows that no later row can fit.
 func (w *window) fillFrom(ctx context.Context, rr *resultRead, path *predicate.Path, budget int) (
 	done bool, err error,
 ) {
@@ -238,7 +238,7 @@ func (w *window) collect(rr *resultRead, pk []byte, rec row.Record, vals []value
 		return err
 	}
 	if !w.complete && len(w.rows) >= w.capacity && sort > w.rows[w.capacity-1].sort {
-		return nil // the window is already full of rows that sort before it
+		return nil // the window is full, and the new row sorts after all of its rows
 	}
 	e, err := newEntry(rr.query, pk, sort, rec, vals)
 	if err == nil {

@@ -18,7 +18,7 @@ type rowFilter = func(row []value.Value) (bool, error)
 // nothing.
 type workspace struct {
 	memory   memory.Account
-	poller   *Subscription // nil in a Trace, which must not use the poller's large-row slot
+	poller   *Subscription // waits for its turn to decode a large row; nil in Hub.Trace
 	largest  int64         // size of the largest change or row decoded so far, in bytes
 	rowsPeak int64
 	bound    *liveshare.Expressions // the query's expressions, charged to memory; nil if cheap
@@ -85,8 +85,8 @@ func (w *workspace) chargeRows(first, second *row.Record) error {
 	return w.memory.Raise(&w.rowsPeak, 2*size) // the records, and their decoded copies
 }
 
-// hasLargeRows reports whether the read has decoded a large row. It should then
-// end soon, to free its large-row slot for others.
+// hasLargeRows reports whether the read has decoded a row above largeRowBytes. It should then end
+// soon, because only a few reads may work on such rows at a time, and others may be waiting.
 func (w *workspace) hasLargeRows() bool { return w.largest > largeRowBytes }
 
 func (w *workspace) close() {

@@ -11,25 +11,26 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// A piece of streamed text is much shorter than the change that carries it. A
-// client that announces featureAppend gets a short message for each change that
-// continues the previous one.
+// When text is streamed into a column, each piece is much shorter than the change message around
+// it. A client that announces featureAppend gets a short typeAppend message instead, for each
+// change that appends to the same row and column as the previous one.
 const (
 	featureAppend           = "append"
 	typeAppend    wire.Type = "append"
 )
 
-// maxStoredAppend bounds the encoded size of shortAppends.last, in bytes.
+// maxStoredAppend is the largest change, in encoded bytes, that is kept to compare with the next.
 const maxStoredAppend = 8 << 10
 
-// shortAppends is one subscription's state for featureAppend. Only the writer uses it.
+// shortAppends replaces a subscription's consecutive changes that append text to one column with
+// short "append" messages. Only the connection's writer goroutine uses it.
 type shortAppends struct {
 	enabled bool
 	last    *live.Event // the previous change, if it appended text
 }
 
-// shorten appends m's short form, and reports whether it has one. It must see every
-// message, in order.
+// shorten appends m to dst as a short "append" message if m adds text to the same row and column as
+// the previous change, and reports whether it did. It must see every message, in order.
 func (a *shortAppends) shorten(dst []byte, id string, m live.Message) (_ []byte, ok bool) {
 	if _, progress := m.(live.Progress); progress || !a.enabled {
 		return dst, false
@@ -66,7 +67,8 @@ func continues(e, last *live.Event) bool {
 	}
 	for i, v := range e.Rows[0] {
 		if e.Columns[i].Name == system.ColSeq {
-			if v.Kind() != value.Int64 || v.Int() < 0 { // an alias, or NULL from an outer join
+			// A _seq column has no valid seq if it is a user's alias, or NULL from an outer join.
+			if v.Kind() != value.Int64 || v.Int() < 0 {
 				return false
 			}
 		} else if v != last.Rows[0][i] {

@@ -24,7 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 )
 
-// Limits of the inbox, in messages and bytes. An empty inbox accepts any message.
+// Limits on the client messages that wait to be handled. A single message may exceed maxInboxBytes.
 const (
 	maxInbox      = 64
 	maxInboxBytes = 64 << 10
@@ -44,26 +44,26 @@ type conn struct {
 	lastRead   atomic.Int64 // when the last complete frame arrived, in Unix nanoseconds
 	writeBegan atomic.Int64 // when the current write began, in Unix nanoseconds, or 0
 	budget     *live.Budget // limits the changes queued for this connection
-	slots      *fair.Slots  // limits the statements of a user; nil for no limit
+	slots      *fair.Slots  // limits a user's concurrent statements; nil for no limit
 	peer       string       // the client's address and port
-	upgradeID  string       // the request id of the upgrade
+	upgradeID  string       // id of the HTTP request that opened the connection, for logs
 	trace      trace.Context
 	number     int64        // the connection's id in Server.Sessions
 	requests   atomic.Int64 // number of query messages that were run
 
-	limited *connlimit.Conn // counts toward limits.connections; nil for no limit
+	limited *connlimit.Conn // this socket's entry in the count for limits.connections, or nil
 
 	incoming *memory.Account // charged for a large message while the reader reads it
 	handling *memory.Account // charged for the worker's current message, or nil
 
-	// Only the worker uses these, and finish after the worker has exited.
-	namespace ident.NamespaceID // set by the last USE
+	// Only the worker goroutine uses these fields, and conn.finish once the worker has exited.
+	namespace ident.NamespaceID // the default namespace, set by the last USE statement
 	session   *engine.Session   // holds the transaction; nil before the first query
 	unknown   []wire.Unknown    // unrecognized JSON members of the current message
 	// onDisconnect has the statements to run when the client leaves.
 	onDisconnect       []string
-	onDisconnectMemory *memory.Account // charged for onDisconnect; nil if it is short
-	binds              bool            // the session may have rows to delete on disconnect
+	onDisconnectMemory *memory.Account // charged for the text of onDisconnect; nil if it is short
+	binds              bool            // a query asked to delete its inserted rows on disconnect
 
 	mu       sync.Mutex
 	changed  sync.Cond // signalled when the fields below change; L is mu
@@ -71,24 +71,24 @@ type conn struct {
 	loggedIn bool        // a login has succeeded, so id is set
 	revoked  bool        // id's credentials are no longer valid
 	closeAt  time.Time   // when a revoked connection is closed, even if it has live queries
-	dialect  liveDialect // for errors and new subscriptions
-	appends  bool        // the client has announced featureAppend
+	dialect  liveDialect // protocol variant for errors and new subscriptions
+	appends  bool        // the client accepts short messages for text appended to a row
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
-	probedAt time.Time // when probe last sent a ping
+	probedAt time.Time // when the client was last pinged to check that it still exists
 
-	lastUsed time.Time // time of the login, or end of the last request but a ping
-	stateful bool      // the result of holdsState when the worker last exited
+	lastUsed time.Time // time of the login, or end of the last request other than a ping
+	stateful bool      // closing would roll back a transaction or change rows; set by the worker
 
 	inbox      []received
 	inboxBytes int
-	working    bool // the worker is running
+	working    bool // the goroutine that handles the inbox is running
 
 	outbox       []byte            // complete frames that wait for the writer
 	outboxMemory []*memory.Account // charged for the large results in outbox
-	writing      bool              // the writer is running or queued
+	writing      bool              // the goroutine that writes to the socket is running or queued
 	ready        []*sub            // subscriptions to poll, oldest first
-	progress     bool              // the writer should send newer cursors
+	progress     bool              // idle subscriptions are due to be sent their latest cursors
 	subs         map[string]*sub
 	polls        slowPolls
 
@@ -100,20 +100,20 @@ type conn struct {
 // received is a message in the inbox.
 type received struct {
 	data   []byte
-	memory *memory.Account // nil for a small message
+	memory *memory.Account // charged for data; nil for a small message
 }
 
 // sub is one subscription of a connection, under the id that its client chose.
 type sub struct {
 	id      string
-	dialect liveDialect // the connection's dialect when it subscribed
+	dialect liveDialect // the connection's protocol variant at the time of subscribing
 	appends shortAppends
 	// Guarded by conn.mu.
 	live *live.Subscription // nil while it is being opened, and after its last message
-	// warnings about the client's last request go out with the next reply; see isReply.
+	// warnings about the client's last request, sent with the next ack, batch or end message.
 	warnings []string
-	queued   bool           // it is in conn.ready
-	detached bool           // a slow poll is running; see slowPolls
+	queued   bool           // the subscription is in conn.ready, waiting to be polled
+	detached bool           // a slow poll is still running, and the writer has moved on without it
 	polled   []live.Message // the result of a slow poll, not sent yet
 }
 
@@ -128,9 +128,9 @@ func newConn(s *Server, c net.Conn, leftover []byte) *conn {
 	return n
 }
 
-// serve is the reader. It waits for input and reads it, and then continues on a new
-// goroutine, because reading grows the stack more than an idle connection should
-// keep. When reading fails, it tears the connection down.
+// serve is the connection's reader. It waits for input and reads it, and then continues on a new
+// goroutine, because reading grows the stack more than an idle connection should keep. When reading
+// fails, it tears the connection down.
 func (c *conn) serve() {
 	if _, err := c.in.Peek(1); err != nil {
 		c.end(headerError(err))
@@ -177,9 +177,10 @@ func (c *conn) finish(err error) {
 		account.Close()
 	}
 	c.mu.Unlock()
-	// endSession is slow in an outage, and a browser reconnects only once the socket closes.
+	// endSession is slow in an outage, and a browser reconnects only once the socket closes, so
+	// don't keep the socket open for longer than lingerTime.
 	slow := time.AfterFunc(lingerTime, c.abort)
-	c.endSession(c.id) // no other goroutine uses c.id any more
+	c.endSession(c.id) // reading c.id without c.mu is safe: the other goroutines have exited
 	slow.Stop()
 	if err != nil && !errors.Is(err, errBroken) {
 		c.linger()
@@ -238,8 +239,8 @@ func closeFrame(err error) []byte {
 	return appendFrame(nil, ws.OpClose, ws.NewCloseFrameBody(ws.StatusCode(status), reason))
 }
 
-// beginCloseLocked sets the final frame, unless it is set, and returns the
-// subscriptions for the caller to close.
+// beginCloseLocked queues frame as the close frame, unless the connection is already closing, and
+// returns the subscriptions for the caller to close.
 func (c *conn) beginCloseLocked(frame []byte) []*live.Subscription {
 	if c.finalFrame != nil {
 		return nil
@@ -273,8 +274,7 @@ func (c *conn) abort() {
 // openLocked reports whether the connection has not begun to close.
 func (c *conn) openLocked() bool { return c.finalFrame == nil }
 
-// receive appends msg to the inbox, and blocks while that is full. The entry takes
-// over c.incoming.
+// receive queues msg in the inbox with its memory charge (c.incoming), blocking while that is full.
 func (c *conn) receive(msg []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -289,11 +289,11 @@ func (c *conn) receive(msg []byte) {
 	c.inboxBytes += len(msg)
 	if !c.working {
 		c.working = true
-		go c.work() // finish waits for it
+		go c.work() // conn.finish waits for this goroutine
 	}
 }
 
-// work handles the inbox until it is empty.
+// work is the worker goroutine: it handles the client's queued messages until none is left.
 func (c *conn) work() {
 	reserveStack()
 	for {
@@ -321,8 +321,7 @@ func (c *conn) work() {
 	}
 }
 
-// send appends a text message to the outbox, and blocks while that is full. After
-// close it drops the message.
+// send queues a text message, blocking while the outbox is full. A closing connection drops it.
 func (c *conn) send(payload []byte) { c.sendFrame(ws.OpText, payload) }
 
 func (c *conn) sendFrame(op ws.OpCode, payload []byte) {
@@ -415,9 +414,8 @@ func (c *conn) recheckIdentity() {
 	}
 }
 
-// revoke invalidates the identity if a change to u has ended its login, or its
-// right to act for u. Subscriptions end at once. The monitor closes the connection
-// later, so that their last messages can be sent.
+// revoke invalidates the connection's login if a change to user u has ended it, or its right to act
+// for u. Subscriptions end at once; the socket is closed later, so their last messages can be sent.
 func (c *conn) revoke(u ident.UserID) {
 	id, err := c.identity()
 	if err != nil || id.Caller != u && id.As != u || c.srv.opts.Callers.Auth.Current(id) == nil {

@@ -20,11 +20,11 @@ type liveDialect uint8
 const (
 	// nativeDialect is the default, which this project's clients use.
 	nativeDialect liveDialect = iota
-	// publicDialect is for the public KalamDB's clients. Rows are complete and contain
-	// their cursor, and a resync is reported as an error.
+	// publicDialect is for the clients of the public KalamDB project. They get whole rows that
+	// contain their cursor, and an error instead of a resync when they need a new snapshot.
 	publicDialect
-	// relayDialect is for a node of release 0.1 that relays to such a client. It has
-	// the rows of publicDialect, and also sends progress, schema and resync messages.
+	// relayDialect is for a node of release 0.1 that relays to a client of the public KalamDB. It
+	// has the rows of publicDialect, and also sends progress, schema and resync messages.
 	relayDialect
 )
 
@@ -80,7 +80,7 @@ func AppendForNode(
 var errExpired = fault.New(fault.CursorExpired,
 	"the changes after the cursor are no longer available; subscribe again without a cursor")
 
-// endErrors has the errors that dialects other than the native one add to an Ended.
+// endErrors maps why a live query ended to the error that is sent to clients of the public KalamDB.
 var endErrors = map[live.EndReason]error{
 	live.Killed:       fault.New(fault.Cancelled, "the live query was ended by KILL LIVE QUERY"),
 	live.TableDropped: fault.New(fault.TableNotFound, "the live query's table was dropped"),
@@ -88,8 +88,8 @@ var endErrors = map[live.EndReason]error{
 		"access to the live query's rows was revoked"),
 }
 
-// encode returns the encoder for a change's shared body. An event caches only one
-// encoding, which is safe because native clients never share one with the others.
+// encode returns the encoder for the part of a change message that all subscribers share. An event
+// caches only one encoding, which is safe because native and other clients never share an event.
 func (d liveDialect) encode() func(*live.Event) []byte {
 	if d == nativeDialect {
 		return encodeChange
@@ -99,8 +99,8 @@ func (d liveDialect) encode() func(*live.Event) []byte {
 
 func encodeChange(e *live.Event) []byte { return appendEvent(nil, e, rowForm{}) }
 
-// encodePlain is encodeChange with the cursor in each row. Clients skip rows that are
-// not after their cursor, so among steps with one seq, only the last carries it.
+// encodePlain encodes a change for the public KalamDB's clients, with the cursor in each row. They
+// skip rows that are not after their cursor, so of events that share a seq, only the last has it.
 func encodePlain(e *live.Event) []byte {
 	if e.Step() && !e.Commit {
 		return appendEvent(nil, e, rowForm{public: true})
@@ -114,9 +114,9 @@ type rowForm struct {
 	cursor string // JSON members that replace the columns _seq and _version, or ""
 }
 
-// ofBatch returns the format of a snapshot's rows. A client can't resume from a
-// batch before the last, so its rows get the batch's number, from 1, as a cursor
-// that precedes all real ones.
+// ofBatch returns the JSON format of the rows in one batch of a snapshot. The public KalamDB's
+// clients need a cursor in each row, but only the last batch has one. Rows of earlier batches get
+// the batch's number, from 1, which precedes all real cursors.
 func (d liveDialect) ofBatch(m live.Batch) rowForm {
 	switch {
 	case d == nativeDialect:
@@ -127,7 +127,7 @@ func (d liveDialect) ofBatch(m live.Batch) rowForm {
 	return rowsAt(int64(m.Num) + 1)
 }
 
-// colVersion is the name under which newer public clients read system.ColSeq.
+// colVersion is the name that newer clients of the public KalamDB use for the _seq column.
 const colVersion = "_version"
 
 func rowsAt(seq int64) rowForm {

@@ -16,14 +16,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Limits on a client's on_disconnect statements.
+// Limits on the on_disconnect statements, which a client registers to run when its connection ends.
 const (
 	maxOnDisconnect       = 16
 	maxOnDisconnectBytes  = 16 << 10
 	freeOnDisconnectBytes = 1 << 10
 	onDisconnectTime      = time.Minute // for all statements, with their retries
 	onDisconnectPause     = time.Second
-	// maxRetrying bounds the connections that retry during an outage. Others try once.
+	// maxRetrying is how many connections may retry on_disconnect in an outage; others try once.
 	maxRetrying = 100_000
 )
 
@@ -50,7 +50,7 @@ func checkOnDisconnect(statements []string) error {
 	return nil
 }
 
-// setOnDisconnect replaces the statements. Long ones count as live query memory.
+// setOnDisconnect replaces the statements to run on disconnect, and charges memory for long ones.
 func (c *conn) setOnDisconnect(who session.Identity, statements []string) error {
 	var account *memory.Account
 	if size := totalLength(statements); size > freeOnDisconnectBytes {
@@ -72,9 +72,9 @@ func totalLength(statements []string) (n int) {
 	return n
 }
 
-// endSession runs the on_disconnect statements if the login is still valid, deletes
-// the bound rows and rolls back an open transaction. It must not run concurrently
-// with a request.
+// endSession runs the on_disconnect statements if the login is still valid, deletes the rows that
+// were inserted to last only as long as the connection, and rolls back an open transaction. It must
+// not run concurrently with a request.
 func (c *conn) endSession(who session.Identity) {
 	ctx, cancel := context.WithTimeout(c.srv.ctx, onDisconnectTime)
 	defer cancel()
@@ -86,7 +86,7 @@ func (c *conn) endSession(who session.Identity) {
 		}
 		if err := c.runOnDisconnect(ctx, who, sql); err != nil {
 			log.Info("a statement of on_disconnect failed", "code", fault.CodeOf(err))
-			log.Debug("the error of on_disconnect", "error", err) // Debug only, as it may quote a row
+			log.Debug("the error of on_disconnect", "error", err) // Debug: it may quote a row
 		}
 	}
 	c.onDisconnectMemory.Close()
@@ -96,7 +96,7 @@ func (c *conn) endSession(who session.Identity) {
 	}
 	if err := c.session.Unbind(c.srv.ctx); err != nil {
 		level := slog.LevelWarn
-		if isOutage(err) { // the node logs that once for all connections
+		if isOutage(err) { // the node logs an outage once, so don't warn for each connection
 			level = slog.LevelDebug
 		}
 		log.Log(ctx, level, "failed to remove the rows bound to a connection; they will be removed later",
@@ -111,8 +111,8 @@ func isOutage(err error) bool {
 	return code == fault.NoQuorum || code == fault.NotLeader || code == fault.ForwardFailed
 }
 
-// runOnDisconnect runs one statement, and retries during an outage until ctx ends.
-// Its request id makes it take effect at most once.
+// runOnDisconnect runs one on_disconnect statement, and retries during a cluster outage until ctx
+// ends. All attempts share a request id, so the statement takes effect at most once.
 func (c *conn) runOnDisconnect(ctx context.Context, who session.Identity, sql string) error {
 	req := engine.Request{
 		SQL: sql, Namespace: c.namespace, Remote: caller.Address(c.peer), RequestID: rand.Text(),

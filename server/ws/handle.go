@@ -26,7 +26,7 @@ import (
 // maxIDBytes bounds the ids that a client gives to subscriptions and queries.
 const maxIDBytes = 256
 
-// handleSafely handles a message, and sends the client any error. A panic is INTERNAL.
+// handleSafely handles a message, and sends the client any error; a panic is reported as INTERNAL.
 func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -121,11 +121,11 @@ func (c *conn) sendJSON(v any) error {
 	return nil
 }
 
-// credentials is an authenticate message. User is an alias of Username.
+// credentials is a client's authenticate message. It accepts "user" as an alias of "username".
 type credentials struct {
 	wire.Authenticate
 	User     string          `json:"user"`
-	Protocol json.RawMessage `json:"protocol"` // ignored unless it is an object
+	Protocol json.RawMessage `json:"protocol"` // a JSON object here marks a public KalamDB client
 }
 
 func (c *conn) authenticate(msg []byte) error {
@@ -149,7 +149,7 @@ func (c *conn) authenticate(msg []byte) error {
 		id, err = c.srv.opts.Callers.Auth.ActAs(c.ctx, id, string(before.As))
 	}
 	if err == nil {
-		// Another user must not inherit the session, even of a login that was revoked.
+		// When the user changes, end the previous user's session, even if that login was revoked.
 		if last := c.lastIdentity(); last.Caller != "" && (last.Caller != id.Caller || last.As != id.As) {
 			c.endSession(last)
 		}
@@ -166,8 +166,8 @@ func (c *conn) authenticate(msg []byte) error {
 	return nil
 }
 
-// explainMissing replaces a login error if a required member of m is empty, since
-// the client may have misspelled its name.
+// explainMissing returns an error that names an empty required member of m, which the client may
+// have misspelled. If no such member is empty, it returns the login error err.
 func (c *conn) explainMissing(m *credentials, err error) error {
 	code := fault.CodeOf(err)
 	switch {
@@ -195,9 +195,8 @@ func (c *conn) verify(m *credentials) (session.Identity, error) {
 		"unknown authentication method; use %q or %q", wire.MethodJWT, wire.MethodBasic)
 }
 
-// finishLogin applies and reports the result of a login. The same user keeps their
-// subscriptions, while a different user ends them first. A failure closes the
-// connection.
+// finishLogin applies a login's result and sends it to the client. A login as a different user ends
+// the existing subscriptions. A failed login closes the connection.
 func (c *conn) finishLogin(id session.Identity, err error) {
 	if err = replica.NotForwarded(err); err != nil {
 		c.send(appendAuthError(nil, err))
@@ -205,7 +204,7 @@ func (c *conn) finishLogin(id session.Identity, err error) {
 		return
 	}
 	if err := c.limited.AdmitSocket(id.Caller, id.Role, c); err != nil {
-		c.close(err) // without auth_error, which would make the client doubt its credentials
+		c.close(err) // too many connections; an auth_error would wrongly blame the credentials
 		return
 	}
 	c.mu.Lock()
@@ -262,7 +261,7 @@ func (c *conn) loadOlder(msg []byte) (string, error) {
 	return m.SubscriptionID, err
 }
 
-// unsubscribe frees the id at once. The writer sends the last message later.
+// unsubscribe ends a subscription. Its id is reusable at once; its last message is sent later.
 func (c *conn) unsubscribe(msg []byte) (string, error) {
 	var m wire.Unsubscribe
 	if err := c.decode(msg, &m); err != nil {
@@ -296,7 +295,9 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	start := time.Now()
 	var m wire.Query
 	err := c.decode(msg, &m)
-	if fault.Is(err, fault.RateLimitExceeded) { // the client waits for a result with the query's id
+	// If the message was refused for lack of memory, the client still waits for a result with its
+	// id.
+	if fault.Is(err, fault.RateLimitExceeded) {
 		m.ID, _ = idsOf(msg)
 	} else if err != nil {
 		return err
@@ -328,7 +329,7 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 func (c *conn) execute(
 	ctx context.Context, who session.Identity, m *wire.Query, enc *sqljson.Encoder,
 ) (err error) {
-	defer func() { // the client waits for a result with the query's id
+	defer func() { // turn a panic into an error, so that the client still gets a result
 		if p := recover(); p != nil {
 			err = c.panicked(p)
 		}
@@ -375,8 +376,8 @@ func (c *conn) execute(
 	})
 }
 
-// acquire waits until the user may run another statement. A connection runs one at a time, so
-// limits.connections bounds them all, and they take no share of limits.requests_in_flight.
+// acquire waits until the user may run another statement. WebSocket statements don't count toward
+// limits.requests_in_flight: each connection runs one at a time, so limits.connections bounds them.
 func (c *conn) acquire(who session.Identity) (fair.Slot, error) {
 	if c.slots == nil {
 		return fair.Slot{}, nil

@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
 )
 
-// At limits.connections, an idle WebSocket is closed to admit another account's first.
+// When limits.connections is reached, an idle conn may be closed to admit a user who has none yet.
 var _ connlimit.Socket = (*conn)(nil)
 
 // holdsState reports whether the end of the connection would roll back a transaction or change
@@ -38,6 +38,6 @@ func (c *conn) CloseIfIdle(reason error) bool {
 	if !c.idleLocked() {
 		return false
 	}
-	c.beginCloseLocked(frame) // there are no live queries to close
+	c.beginCloseLocked(frame) // an idle connection has no subscriptions, so ignore the result
 	return true
 }

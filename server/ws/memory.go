@@ -11,14 +11,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
 )
 
-// smallMessage is the largest message that is decoded without being charged.
+// smallMessage is the largest client message, in bytes, that is decoded without a memory charge.
 const smallMessage = 4 << 10
 
 func payerOf(id session.Identity) memory.Payer {
 	return memory.PayerOf(id.Caller, id.Role, id.Acting())
 }
 
-// openAccount returns a new account for a user, which the caller closes.
+// openAccount returns a new memory account that charges the user who. The caller must close it.
 func (c *conn) openAccount(who session.Identity) *memory.Account {
 	account := new(memory.Account)
 	account.Open(c.srv.opts.Memory, payerOf(who))
@@ -31,8 +31,8 @@ func closeAccounts(accounts []*memory.Account) {
 	}
 }
 
-// chargeIncoming charges for a message that has grown to n bytes, until it is handled.
-// An error closes the connection, because the rest of the message is not read.
+// chargeIncoming charges memory for a client message of which n bytes have arrived, until it is
+// handled. An error closes the connection, because the rest of the message is not read.
 func (c *conn) chargeIncoming(n int) error {
 	if n <= memory.Allowance {
 		return nil
@@ -109,8 +109,8 @@ func idsOf(msg []byte) (query, subscription string) {
 	return m.ID, m.Subscription.ID
 }
 
-// sendResult is send for a query's result. A large one stays charged until it is
-// written. That charge replaces the encoder's, so it is never refused.
+// sendResult queues a query's result for the client. A large one is charged to the user's memory
+// until it is written. The charge is never refused, because it replaces the one made for encoding.
 func (c *conn) sendResult(who session.Identity, payload []byte) {
 	if len(payload) <= memory.Allowance {
 		c.send(payload)

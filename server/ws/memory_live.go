@@ -15,7 +15,7 @@ import (
 // maxEscape is the most bytes that one byte of a text takes in JSON.
 const maxEscape = 6
 
-// chargeLive charges for writing m. The account is nil for a small message.
+// chargeLive charges memory for sending a live query's message m. The account is nil if m is small.
 func (c *conn) chargeLive(s *sub, source *live.Subscription, m live.Message) (
 	*memory.Account, error,
 ) {
@@ -39,8 +39,8 @@ func (c *conn) chargeSize(size int64) (*memory.Account, error) {
 	return account, account.Grow(size)
 }
 
-// chargeChange encodes a large change. Its subscribers share the encoding, so the
-// first one pays. The others pay too only while Options.Total is exceeded.
+// chargeChange encodes a large change and charges memory for it. Subscribers share the encoding, so
+// only the first is charged, unless the limit on queued bytes (Options.Total) is exceeded.
 func (c *conn) chargeChange(d liveDialect, e *live.Event) (account *memory.Account, err error) {
 	size := changeSize(e)
 	if maxEscape*size <= memory.Allowance {
@@ -62,8 +62,8 @@ func (c *conn) chargeChange(d liveDialect, e *live.Event) (account *memory.Accou
 	return account, err
 }
 
-// chargePolled charges for a detached poll's messages while they wait for the
-// writer. If the charge is refused, it returns an Ended instead.
+// chargePolled charges memory for the messages of a slow poll while they wait to be written. If the
+// charge is refused, it replaces them with a message that ends the subscription.
 func (c *conn) chargePolled(msgs []live.Message) ([]live.Message, *memory.Account) {
 	var size int64
 	for _, m := range msgs {

@@ -23,8 +23,7 @@ func isReply(m live.Message) bool {
 	return false
 }
 
-// appendLive appends the frames for a live query's message. columns describes a
-// batch's rows.
+// appendLive appends the frames for a live query's message m. columns describes a Batch's rows.
 func (d liveDialect) appendLive(
 	dst []byte, id string, columns []result.Column, m live.Message, warnings ...string,
 ) []byte {
@@ -84,7 +83,8 @@ func appendEnded(dst []byte, m live.Ended) []byte {
 	return appendReason(appendCursor(dst, m.Groups), string(m.Reason))
 }
 
-// appendCursor appends the cursor of a query over all groups, unless it is empty.
+// appendCursor appends a "cursor" member, unless cursor is "". Only a live query over all of a
+// user's groups has such a text cursor; others have a seq.
 func appendCursor(dst []byte, cursor string) []byte {
 	if cursor == "" {
 		return dst
@@ -92,7 +92,7 @@ func appendCursor(dst []byte, cursor string) []byte {
 	return value.AppendJSONString(append(dst, `,"cursor":`...), cursor)
 }
 
-// appendOmittedGroups appends the number of groups that a live query omits, unless it is 0.
+// appendOmittedGroups appends n, the number of the user's groups that a live query omits, unless 0.
 func appendOmittedGroups(dst []byte, n int) []byte {
 	if n == 0 {
 		return dst
@@ -126,7 +126,7 @@ func (d liveDialect) appendAck(dst []byte, m live.Ack, warnings []string) []byte
 	dst = d.appendSchema(dst,
 		live.Schema{Columns: m.Columns, Key: m.Key, SchemaVersion: m.SchemaVersion})
 	dst = appendTexts(dst, "warnings", slices.Concat(m.Warnings, warnings))
-	dst = append(dst, `,"total_rows":0`...) // the count is unknown before the rows are read
+	dst = append(dst, `,"total_rows":0`...) // always 0: the rows have not been read yet
 	dst = appendControl(dst, live.Batch{HasMore: true, Status: live.Loading})
 	return append(appendOmittedGroups(dst, m.OmittedGroups), '}')
 }
@@ -160,8 +160,8 @@ func (d liveDialect) appendChange(dst []byte, id string, e *live.Event) []byte {
 	return append(appendChangeHead(dst, id, len(shared)), shared...)
 }
 
-// appendChangeHead appends the start of a change's frame, up to the shared body,
-// whose length is shared.
+// appendChangeHead appends the start of a change's frame, up to and including the subscription id.
+// shared is the length of the rest, which is the same for all subscribers.
 func appendChangeHead(dst []byte, id string, shared int) []byte {
 	var head [128]byte
 	start := begin(head[:0], wire.TypeChange, id)

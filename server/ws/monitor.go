@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
-// monitorInterval is the longest time between two rounds of the monitor.
+// monitorInterval is the longest time between two checks of all connections for timeouts.
 const monitorInterval = time.Second / 2
 
 // checksPerYield is how many connections the monitor checks before it yields the CPU.
@@ -19,8 +19,8 @@ const checksPerYield = 64
 // at half of the token's remaining life at login.
 const warnBefore = time.Minute
 
-// silentPings is how many pings may go unanswered before a connection is aborted. A
-// busy worker suspends that rule, because a full inbox stops the reader.
+// silentPings is how many pings may go unanswered before a connection is aborted. The rule is
+// suspended while a request is running, because a full inbox keeps the answers from being read.
 const silentPings = 2
 
 // monitor checks all connections periodically, until stopAccepting is called.
@@ -39,7 +39,7 @@ func (s *Server) monitor() {
 					c.close(cutOff)
 				}
 				if c.check(now); i%checksPerYield == 0 {
-					runtime.Gosched() // a long round would delay requests and deliveries
+					runtime.Gosched() // checking all connections in one go would delay other work
 				}
 			}
 		}
@@ -80,12 +80,13 @@ func (c *conn) silentLocked(now time.Time) bool {
 	if now.Sub(heard) > (silentPings+1)*c.srv.opts.PingInterval {
 		return true
 	}
-	began := time.Unix(0, c.writeBegan.Load()) // the ping may be queued after a slow write
+	// A probe's ping may be queued after a slow write, so that write gets the same time to finish.
+	began := time.Unix(0, c.writeBegan.Load())
 	return c.probedAt.After(heard) && now.Sub(c.probedAt) > probeTimeout &&
 		now.Sub(began) > probeTimeout
 }
 
-// probeTimeout is how long a client may take to answer a probe.
+// probeTimeout is how long a client may take to answer a ping that checks whether it still exists.
 const probeTimeout = 5 * time.Second
 
 // probe pings the client, and the monitor aborts it unless it answers in time. It
@@ -101,7 +102,7 @@ func (c *conn) probe() {
 	c.queueLocked(ws.OpPing, nil)
 }
 
-// maxStall is how long a write may block while Options.Total is exceeded.
+// maxStall is how long a write may block while too much data is queued for all connections.
 const maxStall = time.Second
 
 // interruptStalledWrite makes a write that has blocked for maxStall time out now,

@@ -51,7 +51,7 @@ type Engine interface {
 // duration selects the default in its comment.
 type Options struct {
 	Engine  Engine
-	Topics  topics.Topics // serves subscriptions with CONSUME; nil disables them
+	Topics  topics.Topics // serves subscriptions whose SQL is CONSUME; nil disables them
 	Callers *caller.Resolver
 	Logger  *slog.Logger // nil discards
 	// Connections limits the sockets of each user; nil for no limit.
@@ -64,10 +64,10 @@ type Options struct {
 	PublicClients bool
 
 	IncludeTook            bool           // query results include their duration
-	MaxMessageBytes        int            // per message from a client; 1 MiB
-	MaxResultBytes         int            // per query's results; 64 MiB
-	MaxOutboxBytes         int            // queued for one connection; 4 MiB
-	Total                  *live.Budget   // bytes queued for all connections; nil for no limit
+	MaxMessageBytes        int            // size limit of a message from a client; 1 MiB
+	MaxResultBytes         int            // size limit of one query's results; 64 MiB
+	MaxOutboxBytes         int            // limit on unsent bytes for one connection; 4 MiB
+	Total                  *live.Budget   // limit on unsent bytes for all connections; nil for none
 	Memory                 *memory.Budget // charged for large messages and results; may be nil
 	SubscriptionsPerSocket int            // limit on open subscriptions; 1000
 	WriteTimeout           time.Duration  // how long a write may make no progress; 10 s
@@ -103,7 +103,7 @@ type Server struct {
 	cancel  context.CancelFunc
 	numbers atomic.Int64
 	stopped chan struct{}  // closed by stopAccepting; ends the monitor
-	wg      sync.WaitGroup // the monitor and the readers
+	wg      sync.WaitGroup // counts the monitor goroutine and each connection's reader
 	writers writeQueue
 	// retrying counts the connections that are running an on_disconnect statement.
 	retrying atomic.Int64
@@ -131,7 +131,7 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 		c.close(fault.New(fault.ShuttingDown, "the server is shutting down; reconnect"))
 	}
 	drained := make(chan struct{})
-	go func() { // Close waits for drained on both paths below
+	go func() { // this goroutine ends before Close returns, even if ctx ends first
 		defer close(drained)
 		s.wg.Wait()
 		s.writers.wait()
@@ -206,7 +206,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, err)
 		return
 	}
-	// The response headers already hold the request id and the trace.
+	// Passing w's headers keeps the request id and the trace in the upgrade response.
 	up := ws.HTTPUpgrader{Timeout: s.opts.WriteTimeout, Protocol: isOurs, Header: w.Header()}
 	netConn, rw, shake, err := up.Upgrade(r, w)
 	if err != nil {
@@ -221,7 +221,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"peer", r.RemoteAddr, "error", err)
 	}
 	c := newConn(s, netConn, leftover(rw.Reader))
-	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // counts as in use until the socket closes
+	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // marks the socket as in use until it closes
 	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
 	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
@@ -260,7 +260,8 @@ func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err er
 	if closed {
 		return id, false, fault.New(fault.ShuttingDown, "the server is shutting down; reconnect")
 	}
-	// Clients back off from a refused upgrade, but not from a connection that opens and then ends.
+	// A node that has lost the cluster refuses the upgrade, since clients back off after that, but
+	// not after a connection that opens and then ends.
 	if err := s.cutOff(); err != nil {
 		return id, false, err
 	}
@@ -321,7 +322,6 @@ func (s *Server) Revoke(u ident.UserID) {
 	}
 }
 
-// start registers c and starts its reader.
 func (s *Server) start(c *conn) {
 	s.mu.Lock()
 	if s.closed {

@@ -8,7 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// pollPatience is how long other messages wait for one poll: one to two times this.
+// pollPatience is how long a subscription's poll may delay the connection's other messages before a
+// new writer takes over. Up to twice this time may pass.
 const pollPatience = 10 * time.Millisecond
 
 // slowPolls keeps a slow poll from blocking a connection. conn.mu guards it.
@@ -20,19 +21,19 @@ const pollPatience = 10 * time.Millisecond
 // at most one detached poll.
 type slowPolls struct {
 	current  *sub        // the subscription that the writer is polling, or nil
-	pending  []byte      // the writer's unwritten frames, for its successor
+	pending  []byte      // the writer's unwritten frames, for a writer that replaces it
 	number   uint64      // counts polls, to identify the current one
-	timer    *time.Timer // set while checkPoll is still to be called
-	detached int         // number of detached polls that are running
-	// memory is charged for large results of detached polls, until they are sent.
+	timer    *time.Timer // runs checkPoll to detect a slow poll; nil if not pending
+	detached int         // number of slow polls still running after their writer was replaced
+	// memory is charged for large results of slow polls, until they are sent.
 	memory map[*sub]*memory.Account
 }
 
-// errDetached ends a writer that was replaced.
+// errDetached makes a writer goroutine exit, because another one took over during its slow poll.
 var errDetached = errors.New("ws: another writer has taken over")
 
-// pollOrDetach returns a subscription's next messages, or errDetached if this writer
-// was replaced meanwhile. It returns no messages once the connection has ended.
+// pollOrDetach returns a subscription's next messages, or errDetached if the poll was so slow that
+// another writer took over. It returns no messages once the connection has ended.
 func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	msgs []live.Message, more bool, err error,
 ) {
@@ -48,7 +49,7 @@ func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	c.mu.Unlock()
 
 	if msgs, more, err = source.Poll(c.ctx, maxPollMessages); err != nil {
-		msgs, more = nil, false // c.ctx has ended; the reader tears the connection down
+		msgs, more = nil, false // Poll fails only when c.ctx has ended; the reader cleans up
 	}
 
 	c.mu.Lock()
@@ -62,7 +63,7 @@ func (c *conn) pollOrDetach(pending []byte, s *sub, source *live.Subscription) (
 	return nil, false, errDetached
 }
 
-// leavePolled leaves the result of a detached poll for the next writer.
+// leavePolled stores the result of a slow poll in s, for the writer that has taken over.
 func (c *conn) leavePolled(s *sub, msgs []live.Message) {
 	msgs, account := c.chargePolled(msgs)
 	c.mu.Lock()
@@ -81,8 +82,8 @@ func (c *conn) leavePolled(s *sub, msgs []live.Message) {
 	c.wakeLocked(s)
 }
 
-// takePolledLocked returns the result of a detached poll, if there is one yet. An unsubscribe does
-// not wait for it, because the client may use the id again.
+// takePolledLocked returns the result of a slow poll, if there is one yet. If the client has
+// unsubscribed, it returns the final message without waiting, since the client may reuse the id.
 func (c *conn) takePolledLocked(s *sub) []live.Message {
 	msgs := s.polled
 	c.polls.memory[s].Close()
@@ -93,7 +94,7 @@ func (c *conn) takePolledLocked(s *sub) []live.Message {
 	return msgs
 }
 
-// watchPollLocked starts the timer for the current poll, if anything waits for it.
+// watchPollLocked starts the timer that detects a slow poll, if other output waits for that poll.
 func (c *conn) watchPollLocked() {
 	p := &c.polls
 	if p.current == nil || p.timer != nil ||
@@ -104,14 +105,14 @@ func (c *conn) watchPollLocked() {
 	p.timer = time.AfterFunc(pollPatience, func() { c.checkPoll(number) })
 }
 
-// stopTimer cancels checkPoll when the writer exits, to avoid a useless wakeup.
+// stopTimer cancels the check for a slow poll when the writer exits, to avoid a useless wakeup.
 func (p *slowPolls) stopTimer() {
 	if p.timer != nil && p.timer.Stop() {
 		p.timer = nil
 	}
 }
 
-// checkPoll replaces the writer if it is still at the poll with the given number.
+// checkPoll starts a new writer if the current one is still busy with the poll of the given number.
 func (c *conn) checkPoll(number uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

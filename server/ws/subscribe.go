@@ -14,7 +14,8 @@ import (
 
 func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
 	if err := c.srv.cutOff(); err != nil {
-		c.close(err) // after an error, the client would retry on this connection
+		// This node has lost the cluster. Given only an error, the client would keep retrying here.
+		c.close(err)
 		return "", nil
 	}
 	var m wire.Subscribe
@@ -63,7 +64,7 @@ func actingFor(user *string, sql string) string {
 	return "EXECUTE AS USER " + dialect.QuoteString(*user) + " (" + sql + "\n)" // \n ends a comment
 }
 
-// openLive opens a live query, which the engine reopens after moves and schema changes.
+// openLive opens a live query, which the engine reopens if its shard moves or its schema changes.
 func (c *conn) openLive(
 	who session.Identity, s *sub, params []any, spec engine.Subscription,
 ) (err error) {
@@ -107,7 +108,7 @@ func (c *conn) activate(s *sub, source *live.Subscription) {
 	switch {
 	case !wanted:
 		source.Close(live.Unsubscribed)
-	case revoked: // revoke missed it, because s.live was still nil
+	case revoked: // the login was revoked while opening, when conn.revoke could not close source
 		source.Close(live.Revoked)
 	}
 }
@@ -146,7 +147,7 @@ func options(o wire.SubscriptionOptions) live.SubscribeOptions {
 	if o.BatchSize != nil {
 		opts.BatchSize = *o.BatchSize
 		if opts.BatchSize == 0 {
-			opts.BatchSize = -1 // to get an error; package live treats 0 as the default
+			opts.BatchSize = -1 // an explicit 0 must fail, but package live takes 0 as the default
 		}
 	}
 	if o.From != nil {

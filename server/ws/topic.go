@@ -35,15 +35,15 @@ type consumer struct {
 	notify      func()       // signals that Poll has messages
 	logger      *slog.Logger
 	cancel      context.CancelFunc
-	snapshotSeq clock.Seq // the cursor of the empty snapshot
+	snapshotSeq clock.Seq // the cursor sent with the initial snapshot, which has no rows
 	wg          sync.WaitGroup
 
 	mu           sync.Mutex
 	snapshotSent bool           // Poll has returned the Ack and the empty snapshot
 	ended        bool           // the Ended message has been queued
-	queue        []live.Message // at most one batch per partition
+	queue        []live.Message // messages that wait for Poll; at most one batch per partition
 	drained      chan struct{}  // closed and replaced when Poll empties queue
-	lastSeq      clock.Seq      // increases with each row, or clients would skip it
+	lastSeq      clock.Seq      // the last row's seq; must increase, or clients would skip rows
 }
 
 var _ live.Follower = (*consumer)(nil)
@@ -124,7 +124,7 @@ func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 // topicPart is a subscription's read position in one partition.
 type topicPart struct {
 	ast.Consume
-	first []topics.Message // messages that were read while resolving LATEST
+	first []topics.Message // messages returned by the read that found the LATEST offset
 }
 
 // startPartitions returns a subscription's start positions. It resolves LATEST
@@ -174,7 +174,7 @@ func (f *consumer) readPartition(ctx context.Context, p topicPart) {
 					"partition", p.Partition, "error", err)
 			}
 			failing = true
-			_ = retry.Sleep(ctx, pushPause) // the loop ends with ctx
+			_ = retry.Sleep(ctx, pushPause) // it fails only when ctx ends, which also ends the loop
 		default:
 			f.end(live.Ended{Reason: live.Failed, Err: err})
 		}

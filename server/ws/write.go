@@ -19,8 +19,8 @@ const (
 	maxPooled       = 16 << 10         // capacity of the largest buffer that is pooled
 	maxPollMessages = 32               // messages of one subscription before the next one's turn
 	coalesceBytes   = 8 << 10          // bytes of small messages that are collected for one write
-	coalesceTime    = time.Millisecond // how long they may be collected
-	sharedBody      = coalesceBytes    // changes of this size are written without a copy
+	coalesceTime    = time.Millisecond // how long small messages are collected for one write
+	sharedBody      = coalesceBytes    // a change of at least this size is written without a copy
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -29,12 +29,11 @@ func getBuffer() []byte { return (*buffers.Get().(*[]byte))[:0] }
 
 func putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxPooled {
-		pooled := b // allocated only here, unlike a parameter whose address is taken
+		pooled := b // taking &b would allocate on every call, not only in this branch
 		buffers.Put(&pooled)
 	}
 }
 
-// appendFrame appends a complete frame.
 func appendFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
 	return append(appendHeader(dst, op, len(payload)), payload...)
 }
@@ -71,7 +70,7 @@ func frameEnd(frames []byte, n int) int {
 // job is the writer's next task: write frames, poll a subscription, or send cursors.
 type job struct {
 	frames   []byte
-	memory   []*memory.Account // charged for frames
+	memory   []*memory.Account // the memory charges for frames, released once they are written
 	poll     *sub
 	source   *live.Subscription // the value of poll.live when the job was made
 	progress map[*sub]*live.Subscription
@@ -93,7 +92,7 @@ func (c *conn) write(pending []byte) {
 			pending = append(pending, j.frames...)
 			c.releaseOutbox(j)
 			putBuffer(j.frames)
-			ok = false // writing pending completes the job
+			ok = false // the job's frames are now in pending, so runJob must not write them again
 		}
 		var err error
 		if j.poll == nil || len(pending) >= coalesceBytes ||
@@ -122,7 +121,7 @@ func (c *conn) writePending(pending []byte) ([]byte, error) {
 		return pending, nil
 	}
 	err := c.writeCounted(pending)
-	if err == nil { // a slowError still refers to the buffer
+	if err == nil { // after a timeout, the error holds the unwritten part of pending
 		putBuffer(pending)
 	}
 	return nil, err
@@ -149,7 +148,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 			c.ready = nil
 		}
 		s.queued = false
-		if s.live == nil { // its last message has been sent
+		if s.live == nil { // the subscription ended while it was queued; nothing to poll
 			return job{}, true
 		}
 		return job{poll: s, source: s.live}, true
@@ -171,8 +170,8 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	return job{}, false
 }
 
-// runJob runs j, unless an earlier write has failed. A poll appends to pending, and
-// the result replaces it.
+// runJob runs j, or returns failed if that error of an earlier write is not nil. A job that polls a
+// subscription appends its frames to pending. The result is the new pending buffer.
 func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.releaseOutbox(j)
@@ -184,7 +183,7 @@ func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 		return nil, c.writeFrames(j.frames)
 	case j.frames != nil:
 		err := c.writeFrames(j.frames)
-		if err == nil { // a slowError still refers to the frames
+		if err == nil { // after a timeout, the error holds the unwritten part of j.frames
 			putBuffer(j.frames)
 		}
 		return nil, err
@@ -200,8 +199,8 @@ func (c *conn) releaseOutbox(j job) {
 	c.srv.opts.Total.Add(-len(j.frames))
 }
 
-// endWriting stops all writing, after the close frame or an error. After the close
-// frame, the reader has lingerTime to receive the client's.
+// endWriting stops all writing, after the close frame was sent or a write failed with err. In the
+// first case, the client has lingerTime to answer with its own close frame.
 func (c *conn) endWriting(err error) {
 	var slow *slowError
 	switch {
@@ -263,7 +262,8 @@ var errSlow = errors.New("ws: write timed out")
 
 // writeBytes writes frames in pieces, and returns the number of bytes written.
 func (c *conn) writeBytes(frames []byte) (at int, err error) {
-	for late := false; late || at < len(frames); { // after a timeout, TLS may hold unsent data
+	// After a timeout, write again even if no bytes are left, because TLS may hold unsent data.
+	for late := false; late || at < len(frames); {
 		end := min(at+writePiece, len(frames))
 		if err := c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout)); err != nil {
 			return at, err
@@ -276,7 +276,7 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 		switch {
 		case late && n == 0:
 			return at, errSlow
-		case late: // the client is slow, but still reading
+		case late: // the write timed out but made progress, so the client is still reading
 		case err != nil:
 			return at, err
 		}
@@ -376,10 +376,10 @@ func (c *conn) appendMessage(
 	if len(buf) < writePiece {
 		return buf, nil
 	}
-	return getBuffer(), c.writeCounted(buf) // a large buffer is not reused
+	return getBuffer(), c.writeCounted(buf) // buf is too large to pool, so return a new buffer
 }
 
-// writeCounted writes frames, and counts them in Options.Total meanwhile.
+// writeCounted writes frames, and meanwhile counts them toward the server's limit on unsent bytes.
 func (c *conn) writeCounted(frames []byte) error {
 	c.srv.opts.Total.Add(len(frames))
 	defer c.srv.opts.Total.Add(-len(frames))

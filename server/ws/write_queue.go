@@ -29,8 +29,8 @@ type writeQueue struct {
 	running int       // number of goroutines
 	ended   sync.Cond // signalled when a goroutine exits
 
-	started    int         // goroutines started in this burst; checkStall lowers it
-	timer      *time.Timer // set while checkStall is still to be called
+	started    int         // goroutines started since the queue was empty; checkStall lowers it
+	timer      *time.Timer // runs checkStall while writers wait; nil if not pending
 	progressed bool        // a writer has started since the timer was set
 }
 
@@ -61,7 +61,7 @@ func (q *writeQueue) ensureSpareLocked() {
 	}
 }
 
-// checkStall allows more goroutines, since the running ones may be blocked.
+// checkStall allows more goroutines, because writers are waiting and the running ones may be stuck.
 func (q *writeQueue) checkStall() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

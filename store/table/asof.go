@@ -47,7 +47,7 @@ func (t Table) AsOf(
 			return rec, false, errRun(t)
 		case e.Prev <= seq:
 			rec = next.Before(e.Prev, e.Piece.Offset)
-			rec.Deleted = false // next is a tombstone if the row expired and was replaced
+			rec.Deleted = false // the row was live at seq, even if next is now a tombstone
 			return rec, true, nil
 		}
 		at = e.Prev

@@ -10,10 +10,10 @@ import (
 // Batch holds consecutive live rows of an iteration, column by column. It must not be modified.
 type Batch struct {
 	Schema ident.SchemaVersion
-	// Seqs has one element per row, and is never empty.
+	// Seqs has the seq of each row's last change, and is never empty.
 	Seqs []clock.Seq
-	// Columns is indexed by position in the schema version. Columns that were not needed are
-	// nil. ENUM values have their labels.
+	// Columns has each column's values, indexed by the column's position in the schema version.
+	// Columns that were not needed are nil. ENUM values are given as their labels.
 	Columns [][]value.Value
 }
 
@@ -21,16 +21,15 @@ type Batch struct {
 type BatchScan interface {
 	Scan
 
-	// Run must be called after each successful Take of a forward iteration, with the
-	// record's primary key and its number among all records so far. If the records
-	// that follow are known to be exactly the next rows of the same segment, it
-	// returns how many they are and the key of the last one, which is within the
-	// wanted range. The caller must then read all of them with Read, or close the
+	// Run must be called after each successful Take of a forward iteration, with the record's
+	// primary key and its number among all records so far. If the records that follow are known to
+	// be exactly the next rows of the same segment, it returns how many they are and the last one's
+	// key, which is within the wanted range. The caller must then Read all of them, or close the
 	// scan.
 	Run(pk []byte, number int) (rows int, last []byte)
 
-	// Read moves over the next rows of the run and returns their number, which is not 0.
-	// It fills b with those that the filter keeps, which may be none.
+	// Read advances over some of the rows that Run has announced, and returns their number, which
+	// is not 0. It fills b with those that pass the filter, which may be none.
 	Read(b *Batch) (rows int, err error)
 }
 
@@ -52,22 +51,22 @@ func (r *Rows) Batch() *Batch {
 	return &r.run.batch
 }
 
-// batches reports whether the iterator may return batches. Bounds on the seq are tested on each
-// record before its row is read, which a batch would prevent.
+// batches reports whether the iterator may return batches of rows. A filter with bounds on the seq
+// rules that out, because it is tested on each row's record, and batches skip the records.
 func (r *Rows) batches() bool {
 	f := r.need.Filter
 	return r.need.Batches && !r.reverse && (f == nil || f.After == 0 && f.UpTo == 0)
 }
 
-// findRun starts a run after the record that the scan has just taken, if there is one.
+// findRun starts reading in batches if the rows after the current one are consecutive in a segment.
 func (r *Rows) findRun() {
 	if rows, last := r.scan.batches.Run(r.it.Key(), r.read); rows > 0 {
 		r.run = &segmentRun{scan: r.scan.batches, left: rows, last: last}
 	}
 }
 
-// nextBatch moves to the next batch of the run. If it returns false, the run has ended, and
-// the cursor's next record is the first one that was not read.
+// nextBatch moves to the next batch of consecutive segment rows. If it returns false, none is left,
+// and the cursor's next record is the first one that was not read.
 func (r *Rows) nextBatch() bool {
 	run := r.run
 	for run.left > 0 && r.alive() {
@@ -86,8 +85,8 @@ func (r *Rows) nextBatch() bool {
 	return false
 }
 
-// abandonRun closes a scan that failed within a run, and moves the cursor past the rows already
-// read. The rest are fetched, so an error is reported at the same row as without batches.
+// abandonRun closes a scan that failed while reading batches, and moves the cursor past the rows
+// already read. The rest are fetched, so an error is reported at the same row as without batches.
 func (r *Rows) abandonRun() {
 	done := r.run.done
 	r.run = nil

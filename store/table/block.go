@@ -43,10 +43,10 @@ const (
 	pinnedBytes  = 4 << 20
 )
 
-// blockPins holds the blocks that an iterator has used last, so that most rows need no lock.
+// blockPins holds an iterator's recently used blocks, so that most rows need no block cache lock.
 type blockPins struct {
 	last   *Block
-	recent *[pinnedBlocks]*Block // direct-mapped; nil until a second block is used
+	recent *[pinnedBlocks]*Block // one block per hash slot; nil until a second block is used
 	bytes  int64                 // total size of the blocks in recent
 	shift  int                   // log2 of the most rows in a block so far
 	rows   int                   // rows read, and not yet reported to CountCached
@@ -102,7 +102,7 @@ func (p *blockPins) find(t *Table, at row.Place) bool {
 }
 
 func (p *blockPins) slot(at row.Place) **Block {
-	const spread = 23 // keeps the first blocks of consecutive segments apart
+	const spread = 23 // an offset per segment, so that their first blocks get different slots
 	return &p.recent[(uint64(at.Ordinal>>p.shift)+spread*uint64(at.Segment))%pinnedBlocks]
 }
 

@@ -14,16 +14,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Entry is one change in a user's history. Its PK is valid until Next or
-// Close.
+// Entry is one change in a user's history. Its PK is valid until Next or Close.
 type Entry struct {
 	Seq clock.Seq
 	row.Change
 }
 
-// Changes iterates over a user's history, oldest first. It is used by one goroutine
-// and must be closed. It reads only the change index; rows are read by Images and
-// After.
+// Changes iterates over a user's history, oldest first. It is used by one goroutine and must be
+// closed. It reads only the change index; rows are read by Images and After.
 //
 //	for changes.Next() { use(changes.Entry()) }
 //	err := changes.Close()
@@ -36,14 +34,13 @@ type Changes struct {
 	entry Entry
 	err   error
 
-	// The last record of the latest run of appends that Images has read, and its key.
+	// run caches the record from which Images derives a row's earlier appends; runPK is its key.
 	run   row.Record
 	runPK []byte
 }
 
-// Changes iterates over a user's changes with a seq above after. Some are missing
-// if after is below Trimmed of the same view. The caller holds v until Close; ctx
-// cancels the reading of cold rows.
+// Changes iterates over a user's changes with a seq above after. Some are missing if after is below
+// Trimmed of the same view. The caller holds v until Close; ctx cancels the reading of cold rows.
 func (t Table) Changes(
 	ctx context.Context, v *store.View, user ident.UserID, after clock.Seq,
 ) *Changes {
@@ -171,9 +168,9 @@ func (t Table) Change(v *store.View, user ident.UserID, seq clock.Seq) (Entry, b
 	return Entry{Seq: seq, Change: change}, err == nil, err
 }
 
-// NewestChanges calls visit with a user's changes above a seq, newest first, until it returns
-// false. Unless label is "", it reads only the changes with that label. An entry's PK is valid
-// during the call.
+// NewestChanges calls visit with a user's changes with a seq above after, newest first, until it
+// returns false. Unless label is "", it reads only the changes that their writer tagged with that
+// label. An entry's PK is valid during the call.
 func (t Table) NewestChanges(
 	v *store.View, user ident.UserID, label string, after clock.Seq, visit func(Entry) bool,
 ) (err error) {

@@ -15,9 +15,9 @@ import (
 
 // Cold reads rows out of segments. It is safe for concurrent use.
 type Cold interface {
-	// Fetch loads the payloads of a user's records, which are cold in v and have their
-	// Seq. After an error, some may be loaded. columns lists the needed columns, or is
-	// nil for all; others may be NULL, and the record is then not Thawed.
+	// Fetch loads the payloads of a user's records, which must be cold in v and have their Seq set.
+	// After an error, some may be loaded. columns lists the needed columns, or is nil for all.
+	// Other columns may be left NULL, and such an incomplete record does not get the Thawed flag.
 	Fetch(ctx context.Context, v *store.View, p store.Partition, u ident.UserID,
 		columns []ident.ColumnID, recs []*row.Record) error
 	// Scan begins a long read of rows that are cold in v. The caller holds v until it
@@ -42,8 +42,8 @@ type Owner struct {
 	User ident.UserID
 }
 
-// noteRead records the use of a row that was looked up, or at which a short iteration ended. A long
-// one does not count: it costs no more when its rows are cold, and backups make one every night.
+// noteRead records that a row was read, so that automatic flushes leave it hot. Long scans don't
+// call it: they cost no more when their rows are cold, and backups make one every night.
 func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
 	if c, ok := t.Cold.(rowuse.Source); ok {
 		c.RowUse().Record(t.Part.Name, u, seq)
@@ -62,14 +62,13 @@ func (t Table) fetchPayload(
 	return rec, err
 }
 
-// At a cold row, an iterator reads a window of rows ahead, and fetches the cold
-// ones together. The window starts small and doubles, so that a short read fetches
-// few rows.
+// At a cold row, an iterator reads a window of rows ahead, and fetches the cold ones together. The
+// window starts small and doubles, so that a short read fetches few rows.
 const (
 	firstWindow = 16
 	maxWindow   = 4096
-	longWindow  = 256     // from this many rows on, only the needed columns are fetched
-	windowBytes = 4 << 20 // per window; one fetch may be twice as large
+	longWindow  = 256     // a window of at least this many rows fetches only the needed columns
+	windowBytes = 4 << 20 // target size of a window; one fetch may be twice as large
 )
 
 // readAhead buffers the rows that an iterator has read beyond its position.
@@ -142,7 +141,7 @@ func (a *readAhead) fetch(ctx context.Context, t Table, v *store.View, u ident.U
 		}
 	}
 	columns := a.need.Columns
-	if a.window < longWindow { // fetch complete rows, which are cached for later reads
+	if a.window < longWindow { // a short read fetches all columns, so the rows can be cached
 		columns = nil
 	}
 	a.fetchFailed = t.Cold == nil || t.Cold.Fetch(ctx, v, t.Part, u, columns, recs) != nil

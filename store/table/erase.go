@@ -20,8 +20,8 @@ type Erasure struct {
 	UpTo   clock.Seq // newer rows and changes are kept
 	Cursor Cursor    // where the previous step ended; nil begins a pass
 	Limit  int       // the most keys to visit in this step
-	// Entries selects the second pass, over Indexes, which must be in ascending order.
-	// The first can't compute a cold row's entries without reading its segment.
+	// Entries selects the second pass, which removes entries of Indexes (in ascending order). It is
+	// a separate pass because computing a cold row's entries would mean reading its segment.
 	Entries bool
 	Indexes []ident.IndexID
 }
@@ -31,7 +31,7 @@ type Erased struct {
 	Cursor  Cursor // where the next step begins, unless Done
 	Done    bool   // the pass is complete
 	Removed int    // number of keys removed
-	Rows    int    // number of live rows removed; the caller lowers the count
+	Rows    int    // number of live rows removed; the caller subtracts it with AddCount
 }
 
 // Prefixes of the metadata keys (notes) that record, for each user, that an erasure
@@ -160,7 +160,7 @@ func (s *eraseStep) ranges() (list []eraseRange) {
 	return list
 }
 
-// begin records the start of an erasure, which invalidates the user's earlier cursors.
+// begin records the start of an erasure, which invalidates the user's earlier change cursors.
 func (s *eraseStep) begin() {
 	seq := binary.BigEndian.AppendUint64(nil, uint64(s.UpTo))
 	s.batch.Delete(s.table.Part, noteKey(noteCounter, s.User))
@@ -169,7 +169,8 @@ func (s *eraseStep) begin() {
 	s.batch.Put(s.table.Part, noteKey(noteErased, s.User), seq)
 }
 
-// walk visits a range from s.Cursor on. If the budget runs out, it returns the next key; else nil.
+// walk visits the keys of space from s.Cursor on. It returns the key at which to continue if the
+// step's limit on keys is reached, and otherwise nil.
 func (s *eraseStep) walk(space eraseRange) (next []byte, err error) {
 	lo := space.lo
 	if bytes.Compare(s.Cursor, lo) > 0 {
@@ -210,14 +211,17 @@ func (s *eraseStep) entry(x ident.IndexID, key, rest, value []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case pk == nil: // an earlier step has removed the digest's entry
+	// The entry names its row by a hash of the primary key, and an earlier step has removed the
+	// mapping from that hash to the row, so the row is gone.
+	case pk == nil:
 		s.remove(key)
 		return nil
 	}
 	return s.removeIfOrphaned(pk, key)
 }
 
-// indexAgain marks a surviving row as pending in the packed full-text indexes, which were emptied.
+// indexAgain marks a row that survived the erasure for indexing again in the full-text indexes,
+// from which the erasure has removed all of the user's entries.
 func (s *eraseStep) indexAgain(key, _ []byte) error {
 	pk := key[len(row.UserPrefix(s.User, 0)):]
 	for _, x := range s.Indexes {
@@ -251,7 +255,7 @@ func (s *eraseStep) row(key, value []byte) error {
 	}
 	pk := key[len(row.UserPrefix(s.User, 0)):]
 	switch {
-	case rec.Deleted: // Trim may have listed the tombstone for a later removal
+	case rec.Deleted: // also remove the tombstone from the list of those that Trim has kept
 		s.batch.Delete(s.table.Part, row.TombstoneKey(rec.Seq, s.User, pk))
 	case rec.Cold:
 		s.lost[rec.Place().Segment]++
@@ -265,7 +269,7 @@ func (s *eraseStep) row(key, value []byte) error {
 
 // releaseSegments stages that the removed cold rows no longer point to their segments.
 func (s *eraseStep) releaseSegments(seq clock.Seq) error {
-	for id, n := range s.lost { // the order of the map does not affect the result
+	for id, n := range s.lost { // map order is safe: any order gives all replicas the same result
 		if err := s.table.add(s.view, s.batch, counterCold, -int(n)); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type Finder struct {
 	blocks blockPins
 
 	fetches  int32
-	notedDay int32 // the day on which the last row passed to noteRead was written
+	notedDay int32 // day on which the last row reported as read was written, to avoid repeats
 }
 
 // Finder returns a Finder of a user's records.

@@ -58,7 +58,8 @@ func (t Table) Owner(v *store.View, b *store.Batch, u ident.UserID, e row.Entry)
 	return pk, err == nil, err
 }
 
-// KeyOfDigest returns the primary key that has a digest in an index, or nil if there is none.
+// KeyOfDigest returns the primary key whose hash is digest, or nil if there is none. Some entries
+// of index x store such a hash in place of the key.
 func (t Table) KeyOfDigest(v *store.View, u ident.UserID, x ident.IndexID, digest []byte) (
 	pk []byte, err error,
 ) {
@@ -70,9 +71,8 @@ func (t Table) KeyOfDigest(v *store.View, u ident.UserID, x ident.IndexID, diges
 	return pk, it.Close()
 }
 
-// Carried returns the index entries that are stored with the change at seq,
-// including writes staged in b. Only tables whose rows are evicted store them; see
-// Write.Entries.
+// Carried returns the index entries that are stored with the change at seq, including writes staged
+// in b. Only tables whose rows expire store them, so that Evict can remove them with the row.
 func (t Table) Carried(v *store.View, b *store.Batch, u ident.UserID, seq clock.Seq) (
 	[]row.Entry, error,
 ) {
@@ -118,8 +118,7 @@ func (t Table) CompleteIndex(b *store.Batch, x ident.IndexID) {
 	b.Put(t.Part, completeKey(x), binary.BigEndian.AppendUint64(nil, 1))
 }
 
-// IndexComplete reports whether an index may be read through v. One that was
-// completed after v was taken may not.
+// IndexComplete reports whether an index was fully built when v was taken, so that v may read it.
 func (t Table) IndexComplete(v *store.View, x ident.IndexID) (bool, error) {
 	return v.HasMark(t.Part, completeKey(x))
 }
@@ -143,8 +142,8 @@ type Entries struct {
 	err         error
 }
 
-// ScanIndex iterates in order over the entries whose [Entries.Key] is within s.
-// Keys of a unique index lack the primary key, so there s may have only columns.
+// ScanIndex iterates in order over the entries whose [Entries.Key] is within s. The keys of a
+// unique index don't end with the primary key, so its bounds in s must have only indexed columns.
 func (t Table) ScanIndex(v *store.View, u ident.UserID, x ident.IndexID, s Span) *Entries {
 	e := &Entries{it: v.Cursor(t.Part, row.IndexPrefix(u, x, 0))}
 	e.Seek(s)
@@ -165,7 +164,7 @@ func (e *Entries) Next() bool {
 }
 
 // Walk calls visit with the stored keys in [lo, hi) and their values, until it returns false. A nil
-// hi is the end. It serves packed full-text indexes, whose keys Next can't parse.
+// hi is the end. It is for full-text indexes that pack many rows in a key, which Next can't parse.
 func (e *Entries) Walk(lo, hi []byte, visit func(key, value []byte) bool) error {
 	e.Seek(Span{Lo: lo, Hi: hi})
 	for e.it.Next() && visit(e.it.Key(), e.it.Value()) {
@@ -201,7 +200,7 @@ type Indexed struct {
 	user  ident.UserID
 	rec   row.Record
 	read  int
-	ahead *readAhead // nil until the first cold row
+	ahead *readAhead // rows read ahead to fetch cold ones together; nil until the first cold row
 
 	headers bool
 	need    Need
@@ -217,7 +216,7 @@ func (t Table) RowsByIndex(
 		headers: s.Headers, records: t.Finder(v, u)}
 }
 
-// Seek restarts the iteration over another span of the index, like [Rows.Seek].
+// Seek restarts the iteration over another span of the index, which costs less than a new iterator.
 func (r *Indexed) Seek(s Span) {
 	r.ahead, r.headers = nil, s.Headers
 	r.Entries.Seek(s)
@@ -229,7 +228,7 @@ func (r *Indexed) Close() error {
 	return r.Entries.Close()
 }
 
-// Need declares which rows and columns the caller needs, like [Rows.Need].
+// Need declares which rows and columns the caller needs. Call it before the first Next.
 func (r *Indexed) Need(n Need) { r.need = n }
 
 // Next moves to the next row, the first one on the first call.
@@ -271,7 +270,7 @@ func (r *Indexed) lookAhead() bool {
 	if r.ahead == nil {
 		r.ahead = newReadAhead(r.need)
 	}
-	r.read-- // takeAhead counts the row again
+	r.read-- // the current row was counted already, and takeAhead counts it again
 	r.ahead.fill(r.ctx, r.table, r.view, r.user, r.copyCurrent(), func() (bufferedRow, bool, error) {
 		if !r.Entries.Next() {
 			return bufferedRow{}, false, r.Entries.Err()
@@ -284,7 +283,6 @@ func (r *Indexed) lookAhead() bool {
 	return r.takeAhead()
 }
 
-// copyCurrent returns a copy of the row that the iterator is at.
 func (r *Indexed) copyCurrent() bufferedRow {
 	it := bufferedRow{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
 	it.rec.Payload = bytes.Clone(r.rec.Payload)
@@ -310,7 +308,7 @@ func (t Table) errDanglingEntry() error {
 // Record returns the current row. Its payload is valid until Next or Close.
 func (r *Indexed) Record() row.Record { return r.rec }
 
-// Present returns the current row without copying it; see [Rows.Present].
+// Present returns the current row without copying it. It is read-only, valid until Next or Close.
 func (r *Indexed) Present() *row.Record { return &r.rec }
 
 // Read returns how many rows were read so far.

@@ -13,9 +13,9 @@ type neighbours struct {
 	table Table
 	view  *store.View
 	batch *store.Batch
-	it    store.Iterator // nil when none is open
+	it    store.Iterator // the iterator that steps from key to key; nil when none is open
 	ended bool
-	far   int // number of keys that stepping did not reach
+	far   int // number of keys that the iterator failed to reach within closeKeys steps
 }
 
 // Limits after which neighbours searches for a key instead of stepping to it.
@@ -24,7 +24,7 @@ const (
 	maxFar    = 4 // after this many unreached keys, all are searched for
 )
 
-// present is Table.Present for a complete store key. The record is valid until the next call.
+// present returns the staged or stored record under a full store key, valid until the next call.
 func (n *neighbours) present(key []byte) (row.Record, bool, error) {
 	raw, found, known := n.batch.Lookup(n.table.Part, key)
 	if !known {

@@ -23,8 +23,8 @@ type Span struct {
 // Need is a hint about the rows and columns that a reader will use, which limits
 // how much cold data is read. The zero Need means everything.
 type Need struct {
-	Rows    int              // the expected number, or 0 if unknown; the reader may take more
-	Columns []ident.ColumnID // nil for all; other columns of cold rows may be NULL
+	Rows    int              // expected number of rows, or 0 if unknown; the reader may take more
+	Columns []ident.ColumnID // the needed columns, nil for all; others may be NULL in cold rows
 	// Filter selects the needed rows, or is nil for all. Its columns must be among
 	// Columns. Cold rows that it rejects may be skipped.
 	Filter *row.Filter
@@ -34,8 +34,8 @@ type Need struct {
 	// ColdFilter, if set, returns a filter that replaces Filter. It is called only when the
 	// first cold row is met, so reads of hot rows don't pay for building it.
 	ColdFilter func() *row.Filter
-	// Batches lets a forward iteration return whole batches. The caller then needs no PK for those
-	// rows. It has no effect without Values. See [Rows.Batch].
+	// Batches lets a forward iteration return many cold rows at once through [Rows.Batch], without
+	// their primary keys. It has no effect without Values.
 	Batches bool
 	// Transient lets [Keyed] return payloads that are valid only until its next row.
 	Transient bool
@@ -58,17 +58,16 @@ type Rows struct {
 	view    *store.View
 	user    ident.UserID
 	need    Need
-	ahead   *readAhead // nil until the first cold row
-	key     []byte     // the current key if the row came from ahead; else nil
+	ahead   *readAhead // rows read ahead to fetch cold ones together; nil until the first cold row
+	key     []byte     // the current primary key if the row was read ahead; else nil
 	scan    scanner
-	run     *segmentRun // nil unless batches are being read
+	run     *segmentRun // the segment rows that are being read in batches, or nil
 	blocks  blockPins
 	lo, hi  []byte // the bounds of the Span
 	reverse bool
 }
 
-// Headers is Scan with Span.Headers, for callers that need no values and for tables
-// without cold rows.
+// Headers is like Scan, but does not fetch the payloads of cold rows.
 func (t Table) Headers(v *store.View, user ident.UserID, s Span) *Rows {
 	s.Headers = true
 	return t.scan(v, user, s)
@@ -97,9 +96,8 @@ func (r *Rows) Seek(s Span) {
 	r.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse})
 }
 
-// Need declares which rows and columns the caller needs. Call it before the first
-// Next. It is not a field of Span, because the span's keys would then escape to the
-// heap.
+// Need declares which rows and columns the caller needs. Call it before the first Next. It is not a
+// field of Span, because the span's keys would then escape to the heap.
 func (r *Rows) Need(n Need) { r.need = n }
 
 // Next moves to the next row, the first one on the first call.
@@ -136,8 +134,8 @@ func (r *Rows) Next() bool {
 	return false
 }
 
-// cached reads the current row from the block cache, and reports whether it did. That costs as much
-// as a hot row, so only a long iteration that may get batches does better by scanning.
+// cached reads the current cold row from the block cache, and reports whether it did. That is as
+// cheap as a hot row, so only a long iteration that may get batches bypasses the cache to scan.
 func (r *Rows) cached() bool {
 	if r.need.Batches && r.scan.passed >= max(longWindow, r.need.Rows) && r.batches() && r.scans() {
 		return false
@@ -149,8 +147,8 @@ func (r *Rows) cached() bool {
 	return true
 }
 
-// take reads the current record's row through the scan, and reports whether the iterator is at a
-// row or a batch afterwards.
+// take reads the current cold row through the segment scan. It returns false if there is no row or
+// batch to return yet, as when the filter excludes the row.
 func (r *Rows) take() bool {
 	ok, err := r.scan.scan.Take(&r.rec)
 	if err != nil {
@@ -163,7 +161,7 @@ func (r *Rows) take() bool {
 	return ok || r.run != nil && r.nextBatch()
 }
 
-// scans reports whether cold rows are read through a Scan, and opens one if that is due.
+// scans reports whether cold rows are read through a Scan, and opens one if enough have been read.
 func (r *Rows) scans() bool {
 	return r.scan.scan != nil ||
 		r.need.Values && r.scan.due() && r.scan.open(r.ctx, r.table, r.view, r.wanted())
@@ -208,7 +206,7 @@ func (r *Rows) lookAhead() bool {
 	if r.ahead == nil {
 		r.ahead = newReadAhead(r.need)
 	}
-	r.read-- // takeAhead counts the row again
+	r.read-- // the current row was counted already, and takeAhead counts it again
 	first, _ := r.copyCurrent()
 	r.ahead.fill(r.ctx, r.table, r.view, r.user, first, func() (bufferedRow, bool, error) {
 		for r.it.Next() {
@@ -223,7 +221,6 @@ func (r *Rows) lookAhead() bool {
 	return r.takeAhead()
 }
 
-// copyCurrent returns a copy of the row that the iterator is at.
 func (r *Rows) copyCurrent() (it bufferedRow, err error) {
 	it.key, it.value = bytes.Clone(r.it.Key()), bytes.Clone(r.it.Value())
 	err = it.rec.Parse(it.value)

@@ -33,12 +33,12 @@ type Wanted struct {
 type Outlook struct {
 	Segments     int   // the user's segments that have live rows
 	ByKey        int   // segments skipped because no key is in the range
-	ByStatistics int   // further segments that the filter excludes by their statistics
-	Groups       int   // row groups in the remaining segments
+	ByStatistics int   // further segments skipped because their statistics rule out the filter
+	Groups       int   // Parquet row groups in the segments that are not skipped
 	GroupsPruned int   // row groups that the filter excludes by their statistics
-	Rows         int64 // live rows in the remaining segments
+	Rows         int64 // live rows in the segments that are not skipped
 	Scans        bool  // the read would use a Scan rather than Fetch
-	Unknown      bool  // statistics could not be read
+	Unknown      bool  // the segments' statistics could not be read
 }
 
 // scanner holds the Scan of a Rows. It requests one at the first cold row, and
@@ -70,7 +70,7 @@ func (s *scanner) open(ctx context.Context, t Table, v *store.View, w Wanted) bo
 	}
 	w.Passed = s.passed
 	scan, err := t.Cold.Scan(ctx, v, w)
-	s.scan, s.disabled = scan, err != nil // Fetch reports the error if a row is needed
+	s.scan, s.disabled = scan, err != nil // on an error, rows are read with Fetch, which reports it
 	if w.Batches {
 		s.batches, _ = scan.(BatchScan)
 	}

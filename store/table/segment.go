@@ -30,8 +30,8 @@ type Moved struct {
 // coldBytes is the typical size of a cold row's record.
 const coldBytes = 28
 
-// Swap points the rows of s to their new segment, which must be manifest.There, and
-// returns how many it has staged. It skips rows that have changed since the copy.
+// Swap points the rows of s to their new segment, whose file must be complete (manifest.There), and
+// returns how many it has staged. It skips rows that have changed since they were copied.
 func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done int, err error) {
 	e, found, err := manifest.Get(v, b, t.Part, s.User, s.Segment)
 	if err != nil || !found || e.State != manifest.There {
@@ -72,7 +72,7 @@ func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done 
 	if err := t.add(v, b, counterCold, colder); err != nil {
 		return 0, err
 	}
-	for id, n := range lost { // the order of the map does not affect the result
+	for id, n := range lost { // map order is safe: any order gives all replicas the same result
 		if err := t.lose(v, b, s.User, id, n, seq); err != nil {
 			return 0, err
 		}
@@ -80,9 +80,8 @@ func (t Table) Swap(v *store.View, b *store.Batch, s Swap, seq clock.Seq) (done 
 	return done, nil
 }
 
-// Lose stages that a cold row no longer points to its segment, because it was
-// changed or deleted at seq. A segment that loses its last row becomes
-// manifest.Dying.
+// Lose stages that a cold row no longer points to its segment, because it was changed or deleted at
+// seq. A segment that loses its last row is marked for deletion (manifest.Dying).
 func (t Table) Lose(
 	v *store.View, b *store.Batch, u ident.UserID, id ident.SegmentID, seq clock.Seq,
 ) error {
@@ -97,7 +96,7 @@ func (t Table) lose(
 ) error {
 	e, found, err := manifest.Get(v, b, t.Part, u, id)
 	if err != nil || !found {
-		return err // a missing manifest entry is reported when the row is read
+		return err // an unknown segment is ignored here; reading one of its rows reports it
 	}
 	e.Live -= min(n, e.Live)
 	if e.DeadSince == 0 {
@@ -110,10 +109,9 @@ func (t Table) lose(
 	return nil
 }
 
-// EditSegment stages a change of a segment's state, and reports whether it is
-// allowed: to Pending for a new segment, from Pending to There, to Dying from
-// Pending or once no row points to it, and from Dying to the zero State, which
-// removes the entry.
+// EditSegment stages a change of a segment's state, and reports whether it is allowed: to Pending
+// for a new segment, from Pending to There (file complete), to Dying (file to be deleted) from
+// Pending or once no row points to it, and from Dying to the zero State, which removes the entry.
 func (t Table) EditSegment(
 	v *store.View, b *store.Batch, u ident.UserID, next manifest.Entry,
 ) (done bool, err error) {

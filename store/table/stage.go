@@ -14,12 +14,11 @@ type Write struct {
 	User ident.UserID
 	PK   []byte
 	Op   row.Op
-	Seq  clock.Seq // must be above Present.Seq
+	Seq  clock.Seq // the seq of this change; must be above Present.Seq
 	Last bool      // the last change of its commit
 
-	// Present is the result of Table.Present: nil or a tombstone for an Insert, and a
-	// live row otherwise. A cold row must have been fetched, because overwritten
-	// versions are kept in the store.
+	// Present is the row's record before the change: nil or a tombstone for an Insert, otherwise a
+	// live row. A cold row must have been fetched, because the store keeps overwritten versions.
 	Present *row.Record
 
 	// The new row. A Delete has none: its tombstone keeps the current row. An Append
@@ -28,14 +27,15 @@ type Write struct {
 	Codec   serde.ID
 	Payload []byte
 	Piece   row.Piece // the column and range of the text that an Append adds
-	// Tail, if set, lets an Append store only its Text; see [row.Tail.Encode].
+	// Tail, if set, lets an Append write only the added Text to the store, not the whole row.
 	Tail *row.Tail
 	Text []byte
 
-	// Entries are the new row's index entries, in a table whose rows are evicted. They
-	// are stored with the change so that Evict can remove them; PutEntry adds them.
+	// Entries are the new row's index entries, in a table whose rows expire. They are stored with
+	// the change so that Evict can remove them. The caller still adds them to the index with
+	// PutEntry.
 	Entries []row.Entry
-	// Origin, unless it is nil, is stored with the change, which is then also listed under its label.
+	// Origin is the change's author and label, or nil. A labelled change is also indexed by label.
 	Origin *row.Origin
 }
 

@@ -60,9 +60,8 @@ func (t Table) Peek(v *store.View, user ident.UserID, pk []byte) (row.Record, bo
 	return parse(v.Get(t.Part, row.Key(user, pk)))
 }
 
-// Present is like Peek, but includes the writes staged in b. A writer checks its
-// preconditions on this record and passes it to Stage. Its payload must not be
-// modified.
+// Present is like Peek, but includes the writes staged in b. A writer checks its preconditions on
+// this record and passes it to Stage. Its payload must not be modified.
 func (t Table) Present(
 	v *store.View, b *store.Batch, user ident.UserID, pk []byte,
 ) (row.Record, bool, error) {
@@ -153,9 +152,8 @@ func BegunPair(seq clock.Seq) (key, val []byte) {
 	return row.MetaKey(counterBegun), binary.BigEndian.AppendUint64(nil, uint64(seq))
 }
 
-// Begun returns the seq that Begin recorded, or 0 if the partition predates that
-// record. A lower cursor belongs to another table, or to this one before a
-// TRUNCATE.
+// Begun returns the seq after which the partition's history begins, or 0 if none was recorded. A
+// lower cursor belongs to another table, or to this one before a TRUNCATE.
 func (t Table) Begun(v *store.View) (clock.Seq, error) {
 	n, err := counter(v.Get(t.Part, row.MetaKey(counterBegun)))
 	return clock.Seq(n), err

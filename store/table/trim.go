@@ -37,9 +37,9 @@ func (t Table) Trim(
 	return next, done, s.removed, err
 }
 
-// Evict is Trim for a table whose rows expire. It also removes each row whose last change is less
-// than below, and the index entries stored with that change. rows counts the live rows removed, by
-// which the caller lowers the count. gone, unless it is nil, is called for each of them, user by
+// Evict is Trim for a table whose rows expire. It also removes each row whose last change has a seq
+// less than below, and the index entries stored with that change. rows counts the live rows
+// removed, for the caller to subtract with AddCount. gone, if set, is called for each, user by
 // user.
 func (t Table) Evict(
 	v *store.View, b *store.Batch, from Cursor, below clock.Seq, limit int,
@@ -75,7 +75,8 @@ func (s *trim) run(from Cursor) (next Cursor, done bool, err error) {
 	if from != nil {
 		lo = from
 	}
-	if from == nil && s.budget == 0 { // purge used the budget; a nil cursor would mean done
+	// If purge has used up the budget, return the first key, because a nil cursor would mean done.
+	if from == nil && s.budget == 0 {
 		return lo, false, nil
 	}
 	for s.budget > 0 && lo != nil {
@@ -124,7 +125,7 @@ func (s *trim) remove(user ident.UserID, e Entry) error {
 	pk := bytes.Clone(e.PK)
 	key := row.ChangeKey(user, e.Seq)
 	if raw, found, known := s.batch.Lookup(part, key); s.evict && known && found {
-		staged, err := row.ParseChange(raw) // it has the index entries that Carry has staged
+		staged, err := row.ParseChange(raw) // the batch may have newer index entries for it
 		if err != nil {
 			return err
 		}
@@ -176,14 +177,15 @@ func (s *trim) purge() (err error) {
 			return err
 		}
 		if _, found, known := s.batch.Lookup(s.table.Part, it.Key()); known && !found {
-			continue // an earlier Trim in the same batch has removed it
+			continue // an earlier Trim in the same batch has removed this tombstone
 		}
 		pk = bytes.Clone(pk)
 		rec, found, err := s.table.Present(s.view, s.batch, user, pk)
 		if err != nil {
 			return err
 		}
-		if found && rec.Deleted && rec.Seq == seq { // otherwise the row was inserted again
+		// Leave the record alone if the key was written again after this tombstone.
+		if found && rec.Deleted && rec.Seq == seq {
 			s.batch.Delete(s.table.Part, row.Key(user, pk))
 		}
 		s.batch.Delete(s.table.Part, bytes.Clone(it.Key()))
