@@ -9,6 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // A change to the catalogue or to an account takes several commands, so its request can't be
@@ -54,11 +57,26 @@ const recordTimeout = time.Minute
 
 // RecordChange saves the result message of a completed change for retries, even if ctx has ended.
 func (w *Writer) RecordChange(ctx context.Context, request *Request, message string) error {
+	return w.record(ctx, request, message)
+}
+
+// RecordNumber saves the number of a numbered request as its client's latest. A shard does so only
+// for a command with writes, so this one checks that a document is absent, which always holds.
+func (w *Writer) RecordNumber(ctx context.Context, request *Request) error {
+	check := catalog.KeptByName("counters").Delete("", 0)
+	check.Op = command.Check
+	return w.record(ctx, request, "{}", check)
+}
+
+func (w *Writer) record(
+	ctx context.Context, request *Request, message string, writes ...writeset.Write,
+) error {
 	// Use a new timeout, since a change such as CREATE INDEX may have outlasted the statement's.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	out, err := replica.Propose(ctx, w.Log, &command.Command{
 		Shard: ident.SystemShard, Clock: w.Clock.Now(), Request: request.withResult([]byte(message)),
+		Writes: system.Planned(writes),
 	})
 	if err == nil {
 		err = out.Err

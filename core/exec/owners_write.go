@@ -154,7 +154,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		Now: now, WithDropped: isMigration(r.id, r.req),
 	}, identified)
 	if err == nil && numbered != nil {
-		err = r.x.Commits.RecordChange(ctx, numbered, "{}")
+		err = r.x.Commits.RecordNumber(ctx, numbered)
 	}
 	if err == nil && kind == bulk.Insert && owners.jobSource.Table == 0 {
 		// An INSERT without a source table is short, and scripts expect its rows at once: wait.
