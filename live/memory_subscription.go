@@ -9,8 +9,8 @@ import (
 
 // A subscription is charged for its compiled query, and for the state that it keeps between two
 // polls. Small amounts of both are free, because the limits on the number of subscriptions bound
-// them, and most subscribers share their queries. The parts of a query over all groups count
-// against no such limit. They get nothing for free, but share the charge for one compiled query.
+// them, and most subscribers share their queries. A query over all of a user's groups opens one
+// inner subscription per group. No limit counts these, so they get nothing for free.
 
 const (
 	freeQueryBytes = 16 << 10

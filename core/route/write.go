@@ -90,7 +90,7 @@ package route
 //     write may or may not have committed.
 //
 // After any of these failures, the client sends the request again with the same
-// id. Without an id, it has to read the rows to learn whether the write happened.
+// id. Without one, no retry is safe: a read may miss a write that is still on its way.
 //
 // The first copy of a request may still be on its way when the second one fails for
 // good, for example on a CHECK. That error is therefore written to the log under the

@@ -20,8 +20,8 @@ type neighbours struct {
 
 // Limits after which neighbours searches for a key instead of stepping to it.
 const (
-	closeKeys = 8 // most steps to a key; a search costs about as many
-	maxFar    = 4 // after this many unreached keys, all are searched for
+	closeKeys = 8 // step over up to this many keys, since a search costs about as much
+	maxFar    = 4 // after this many keys were too far ahead, always search
 )
 
 // present returns the staged or stored record under a full store key, valid until the next call.

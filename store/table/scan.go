@@ -51,7 +51,7 @@ type scanner struct {
 	asked    int       // number of scanThresholds that have been tried
 }
 
-// scanThresholds are the numbers of cold rows after which a scanner requests a Scan.
+// After reading this many cold rows one by one, a scanner tries to scan their segments instead.
 var scanThresholds = [...]int{0, firstWindow, longWindow}
 
 // due reports whether the next of the scanThresholds has been reached.
