@@ -137,7 +137,6 @@ func (w *Writer) mayChangeFile(one *writeset.Write, old []value.Value) error {
 	return nil
 }
 
-// addFiles adds a statement's fileWrites and Beside writes to a transaction.
 func (w *Writer) addFiles(ctx context.Context, tx *Transaction, st *Statement) error {
 	notes, err := w.fileWrites(ctx, st, &tx.set)
 	if err != nil {

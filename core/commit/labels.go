@@ -165,7 +165,6 @@ func (w *Writer) tablesOn(shard ident.ShardID) *system.Tables {
 	return tables
 }
 
-// setOrigins copies the statement's Origin to each of its writes.
 func (st *Statement) setOrigins() {
 	if st.Origin == nil {
 		return

@@ -132,7 +132,6 @@ func (c *charges) settle(err error, outs ...apply.Outcome) {
 	}
 }
 
-// measure returns the effect of the writes on each owner's quota usage.
 func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerChange, err error) {
 	positions := make(map[ident.UserID]int)
 	for _, writes := range lists {

@@ -86,7 +86,7 @@ func (w *Writer) addOwnReads(
 	}
 	w.markReads(cs, own)
 	if skipsValidation && !slices.ContainsFunc(own, func(r *readset.Read) bool {
-		return commandFor(cs, r.Shard) == nil // a read shard gets no write, as after a split
+		return commandFor(cs, r.Shard) == nil // a shard is only read, as after a split
 	}) {
 		return w.requireUnread(cs, st.View, own, writes)
 	}

@@ -372,7 +372,6 @@ func (w *Writer) commitWithColdRows(ctx context.Context, v *store.View, cs []*co
 	return replica.ProposeAll(ctx, w.log(v), again)
 }
 
-// attachOldRow sets the Old field of an update or delete to the row as it is in v.
 func (w *Writer) attachOldRow(
 	ctx context.Context, v *store.View, c *command.Command, one *command.Write,
 ) error {

@@ -165,7 +165,6 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 	return args, nil
 }
 
-// bindArgs converts the arguments to the types of the parameters.
 func (c *invocation) bindArgs(args []argument) error {
 	params := c.procedure.Params
 	if len(args) == 1 && args[0].isObject {
@@ -205,7 +204,6 @@ func (c *invocation) bindArgs(args []argument) error {
 	return nil
 }
 
-// isPlaceholder reports whether an argument is just ? or $n.
 func isPlaceholder(arg string) bool {
 	return arg == "?" || arg[0] == '$' && strings.Trim(arg[1:], "0123456789") == ""
 }

@@ -103,7 +103,6 @@ type run struct {
 	ownReads  readset.Own // rows read by the statement's own SQL, also validated at commit
 }
 
-// rest returns the statements of the request that follow this one.
 func (r *run) rest() []dialect.Statement { return r.req.After(r.number) }
 
 // nested returns a copy of r for a statement that is part of r's. The caller must close its memory
@@ -545,7 +544,6 @@ func (r *run) allowsRemote() bool {
 	return !r.localOnly && r.req.Beside == nil && r.req.Step == nil
 }
 
-// isForwardable reports whether the statement can still be sent to another node instead.
 func (r *run) isForwardable() bool { return r.forwardable && r.session.Tx == nil }
 
 // staleness returns how outdated the rows that the statement reads may be.

@@ -391,7 +391,6 @@ func (x *Executor) viewChange(v *ddl.View) live.EndReason {
 	return live.ViewChange(v, x.Reader.Catalog.Snapshot().View(v.Namespace, v.Name))
 }
 
-// closeIfViewsChanged ends a new subscription if a view has changed since its query was compiled.
 func (x *Executor) closeIfViewsChanged(s *live.Subscription, views []*ddl.View) {
 	for _, v := range views {
 		if why := x.viewChange(v); why != "" {

@@ -55,7 +55,6 @@ func (r *run) temporaryRows(t *ddl.Table) *writeset.Set {
 	return r.session.Temporary().Rows(t)
 }
 
-// writesTemporary reports whether a plan changes rows of a temporary table.
 func (r *run) writesTemporary(planned *result.Result) bool {
 	if r.opensTemporary {
 		for w := range planned.Writes.All() {

@@ -271,7 +271,6 @@ func (r *run) setsInsertID() bool {
 		(r.req.Session != nil || r.req.Progress != nil || len(r.rest()) > 0)
 }
 
-// reply returns the result of a completed write: its row count and its RETURNING rows.
 func (r *run) reply(a commit.Answer) *Result {
 	noun := "rows"
 	if a.Affected == 1 {

@@ -57,7 +57,7 @@ func identityFields(c *fields.Codec, id *session.Identity) {
 	})
 }
 
-// timeField encodes or decodes *t, depending on c. The zero time is encoded with no fields.
+// timeField encodes the zero time with no fields.
 func timeField(c *fields.Codec, t *time.Time) {
 	fields.Group(c, func(c *fields.Codec) {
 		if t.IsZero() && !c.Reading() {

@@ -43,7 +43,6 @@ func messagesSize(msgs []live.Message) (size int64) {
 	return size
 }
 
-// endForMemory returns the message that ends a live query when the memory budget is exhausted.
 func endForMemory(err error) []live.Message {
 	return []live.Message{live.Ended{Reason: live.Failed, Err: err}}
 }

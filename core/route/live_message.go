@@ -107,7 +107,6 @@ func (t *messageEncoder) flush() error {
 	return t.send(&remote.Step{Data: data})
 }
 
-// push buffers a header and the values of its rows.
 func (t *messageEncoder) push(s *messageHeader, rows ...[][]value.Value) {
 	w := fields.Writer(t.data)
 	fields.Group(w, func(w *fields.Codec) {
@@ -259,7 +258,6 @@ func (h *messageDecoder) decode(
 
 var errUnknownKind = errors.New("unknown kind of live query message")
 
-// message builds the live.Message for the header that was just read.
 func (h *messageDecoder) message(s *messageHeader) (live.Message, error) {
 	rows, err := h.rows(s.Rows, len(h.columns))
 	if err != nil {

@@ -211,7 +211,6 @@ func (s *stream) Poll(ctx context.Context, most int) (msgs []live.Message, more 
 	return msgs, len(s.queue) > 0, nil
 }
 
-// clearQueueLocked empties the queue, releases its memory and wakes a blocked Told.
 func (s *stream) clearQueueLocked() {
 	s.f.r.opts.Total.Add(-s.size)
 	s.memory.Shrink(int64(s.size))

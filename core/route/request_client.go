@@ -84,7 +84,6 @@ func requestCall(name string, id session.Identity, req *exec.Request) (c *remote
 	return c, nil
 }
 
-// typicalCallBytes is the initial buffer size for encoding a request.
 const typicalCallBytes = 512
 
 func idIndexes(req *exec.Request) (indexes []int) {
@@ -277,7 +276,6 @@ type responseReader struct {
 	data     *serde.Values
 }
 
-// step reads and decodes the next chunk of the response.
 func (a *responseReader) step() error {
 	var s *remote.Step
 	if len(a.buffered) > 0 {
@@ -348,7 +346,7 @@ func (a *responseReader) deliver(sink exec.Sink) error {
 	return a.finalErr
 }
 
-// rows iterates over a result's rows as they arrive. It implements sqlengine.Rows.
+// rows iterates over a result's rows as they arrive. It implements result.Rows.
 type rows struct {
 	a      *responseReader
 	result *exec.Result

@@ -195,7 +195,6 @@ func (s *responseWriter) lastHeader() *stepHeader {
 	return &s.header
 }
 
-// result writes one result and all its rows.
 func (s *responseWriter) result(ctx context.Context, res *exec.Result) error {
 	if s.pending {
 		if err := s.flush(&remote.Step{}); err != nil {
@@ -286,7 +285,6 @@ func (r *Router) serveRequest(
 	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
-// recoverPanic runs f, and turns a panic into a logged INTERNAL error.
 func (r *Router) recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
