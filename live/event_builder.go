@@ -244,7 +244,6 @@ func (im *images) oldMayHaveExpired(ttl time.Duration) bool {
 	return im.old.Seq < clock.ExpiredBelow(im.seq.Time().Add(time.Second), ttl)
 }
 
-// matches reports whether the row matches q before and after the change.
 func (im *images) matches(q *predicate.Query) (was, is bool, err error) {
 	if err = im.load(q.Table); err == nil {
 		was, err = matches(q, im.old, im.before)

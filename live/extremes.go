@@ -18,7 +18,6 @@ type extremes struct {
 	stale  []bool
 }
 
-// maintain brings the MIN and MAX values up to date, and returns them as the result's only row.
 func (m *extremes) maintain(
 	ctx context.Context, rr *resultRead, since clock.Seq, _ int,
 ) (entries []*entry, more bool, err error) {

@@ -32,7 +32,7 @@ type Hub struct {
 		closed bool
 		lastID uint64
 		subs   map[ident.LiveID]*Subscription
-		parts  int                        // subs that are parts of merged queries; not limited
+		parts  int                        // number of subs with Spec.Part; exempt from limits
 		owners map[ident.UserID]int       // number of subscriptions per owner
 		asked  map[ident.UserID]time.Time // when each owner's connections were last checked
 		shards map[ident.ShardID]*shard

@@ -39,7 +39,6 @@ const (
 // workBudget is the work that one Publish may still do for one owner's queries.
 type workBudget struct{ left int }
 
-// spend takes work from the budget, and reports whether there was enough.
 func (b *workBudget) spend(work int) bool {
 	if work > b.left {
 		return false

@@ -97,7 +97,6 @@ type conn struct {
 	socketClosed bool
 }
 
-// received is a message in the inbox.
 type received struct {
 	data   []byte
 	memory *memory.Account // charged for data; nil for a small message
@@ -143,7 +142,6 @@ func (c *conn) serve() {
 	c.srv.wg.Go(c.serve)
 }
 
-// end tears the connection down after the read error err.
 func (c *conn) end(err error) {
 	if errors.Is(err, errClosed) {
 		err = nil
@@ -196,7 +194,6 @@ func (c *conn) dropAllLocked() []*live.Subscription {
 	return open
 }
 
-// sourcesLocked returns the live queries that have been opened.
 func (c *conn) sourcesLocked() (open []*live.Subscription) {
 	for _, s := range c.subs {
 		if s.live != nil {

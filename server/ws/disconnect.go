@@ -27,7 +27,6 @@ const (
 	maxRetrying = 100_000
 )
 
-// checkOnDisconnect rejects statements that exceed the limits or are not row writes.
 func checkOnDisconnect(statements []string) error {
 	if len(statements) > maxOnDisconnect || totalLength(statements) > maxOnDisconnectBytes {
 		return fault.New(fault.InvalidParameter,

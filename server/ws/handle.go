@@ -41,7 +41,6 @@ func (c *conn) handleSafely(msg []byte) {
 	}
 }
 
-// panicked logs a panic and returns the error for the client.
 func (c *conn) panicked(p any) error {
 	c.srv.opts.Logger.Error("panic in a websocket message",
 		"request_id", c.upgradeID, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
@@ -385,8 +384,7 @@ func (c *conn) acquire(who session.Identity) (fair.Slot, error) {
 	return c.slots.Acquire(c.ctx, fair.Claim{User: who.Caller, Role: who.Role, Unshared: true})
 }
 
-// namespaceOf returns the namespace for unqualified table names: named if it is
-// set, and otherwise that of the last USE.
+// namespaceOf returns the namespace for unqualified table names.
 func (c *conn) namespaceOf(named string) ident.NamespaceID {
 	if named != "" {
 		return ident.NamespaceID(strings.ToLower(named))

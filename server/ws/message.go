@@ -61,7 +61,6 @@ func (d liveDialect) appendLive(
 	return dst
 }
 
-// begin starts a message's JSON object with its type and subscription id.
 func begin(dst []byte, t wire.Type, id string) []byte {
 	dst = append(dst, `{"type":"`...)
 	dst = append(dst, t...)
@@ -74,7 +73,6 @@ func appendReason(dst []byte, reason string) []byte {
 	return append(value.AppendJSONString(dst, reason), '}')
 }
 
-// appendEnded appends why a live query has ended, and its cursor if it has one.
 func appendEnded(dst []byte, m live.Ended) []byte {
 	if m.Cursor > 0 {
 		dst = append(dst, `,"seq":`...)
@@ -108,7 +106,6 @@ func (d liveDialect) appendSchema(dst []byte, m live.Schema) []byte {
 	return strconv.AppendUint(dst, uint64(m.SchemaVersion), 10)
 }
 
-// appendTexts appends a JSON member with an array of strings, unless that is empty.
 func appendTexts(dst []byte, member string, texts []string) []byte {
 	if len(texts) == 0 {
 		return dst

@@ -74,7 +74,6 @@ func (c *conn) check(now time.Time) {
 	}
 }
 
-// silentLocked reports whether the client has been silent for too long.
 func (c *conn) silentLocked(now time.Time) bool {
 	heard := time.Unix(0, c.lastRead.Load())
 	if now.Sub(heard) > (silentPings+1)*c.srv.opts.PingInterval {

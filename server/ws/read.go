@@ -60,7 +60,6 @@ func (c *conn) readMessages() error {
 	}
 }
 
-// errClosed means that the client sent a close frame.
 var errClosed = errors.New("ws: closed by the client")
 
 // readMessage returns the next text message, with its fragments joined. It handles
@@ -107,7 +106,6 @@ func headerError(err error) error {
 	return errors.Join(errBroken, err)
 }
 
-// readPayload appends a frame's payload to msg.
 func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
 	limit, name := int64(c.srv.opts.MaxMessageBytes), "limits.frame_size"
 	if _, err := c.identity(); err != nil && limit > maxAnonymousBytes {

@@ -146,7 +146,6 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	return cut
 }
 
-// stopAccepting refuses new connections, and stops the monitor.
 func (s *Server) stopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -341,7 +340,6 @@ func (s *Server) forget(c *conn) {
 	delete(s.conns, c)
 }
 
-// newReader returns a small buffered reader of leftover, followed by c.
 func newReader(c net.Conn, leftover []byte) *bufio.Reader {
 	if len(leftover) == 0 {
 		return bufio.NewReaderSize(c, readBuffer)

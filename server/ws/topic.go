@@ -79,7 +79,6 @@ func mayConsume(who session.Identity) error {
 	return access.MayRun(who.Role, dialect.Consume, access.Makers, "")
 }
 
-// consume subscribes to a topic.
 func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 	if err := mayConsume(who); err != nil {
 		return err

@@ -170,8 +170,8 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	return job{}, false
 }
 
-// runJob runs j, or returns failed if that error of an earlier write is not nil. A job that polls a
-// subscription appends its frames to pending. The result is the new pending buffer.
+// runJob runs j and returns the new pending buffer, to which a poll appends its frames. If failed,
+// the error of an earlier write, is not nil, it returns that error instead.
 func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.releaseOutbox(j)
