@@ -360,12 +360,10 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 var staleSchema = Outcome{Stale: true, Err: fault.New(fault.TransactionConflict,
 	"the table's schema changed while the statement ran; run it again")}
 
-// isLive reports whether a record is neither a tombstone nor expired at now.
 func (t *tableState) isLive(rec row.Record, now clock.Seq) bool {
 	return !rec.Deleted && rec.Seq >= clock.ExpiredBelow(now.Time(), t.fence.TTL)
 }
 
-// write converts w, the command's write number i, to the form that the table stores.
 func (a *admission) write(i int, w *command.Write, seq clock.Seq, last bool) table.Write {
 	tw := table.Write{
 		User: w.User, PK: w.PK, Op: w.Op, Seq: seq, Last: last, Present: a.present[i],

@@ -173,7 +173,6 @@ func (s *shard) addDependencies(parts []command.Part) {
 
 const summaryFormat = 1
 
-// sealSummary writes the shard's txSummary to b, if it has changed.
 func (s *shard) sealSummary(b *store.Batch) {
 	if s.summaryStored {
 		return

@@ -66,7 +66,6 @@ func (m *Machine) Barrier() command.Version { return m.CommandVersion() }
 // a new cluster start again at 1, so its background commands would otherwise be refused.
 func ForgetEpoch(b *store.Batch, shard store.Partition) { b.Delete(shard, []byte(keyEpoch)) }
 
-// loadEpoch loads a shard's epoch and, for the system shard, the newest allowed command format.
 func (m *Machine) loadEpoch(v *store.View, s *shard) error {
 	val, found, err := v.Get(s.part, []byte(keyEpoch))
 	if err != nil {

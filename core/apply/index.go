@@ -163,7 +163,6 @@ func (s *shard) trackTTLEntries(b *store.Batch, v *store.View, writes []command.
 	return list, nil
 }
 
-// editedEntries returns the entries in had, without those in remove, and with those in add.
 func editedEntries(had, remove, add []row.Entry) []row.Entry {
 	out := make([]row.Entry, 0, len(had)+len(add))
 	for _, e := range had {

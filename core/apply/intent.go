@@ -35,7 +35,6 @@ const txLife = time.Minute
 // maxIntents limits the unresolved intents of a shard, because they are kept in memory.
 const maxIntents = 4096
 
-// txExpired reports whether a transaction is older than txLife at the given seq.
 func txExpired(tx command.Tx, at clock.Seq) bool {
 	return tx.Began.Time().Add(txLife).Before(at.Time())
 }

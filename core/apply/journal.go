@@ -33,7 +33,6 @@ func spanOf(seq clock.Seq) span { return span(seq >> spanBits) }
 // end returns the last seq of a span.
 func (s span) end() clock.Seq { return clock.Seq(s)<<spanBits | (1<<spanBits - 1) }
 
-// journal is the in-memory state of a shard's journal.
 type journal struct {
 	on    bool // the journal is complete, and new entries are written
 	found bool // a header is stored, even if the journal is not usable
@@ -46,7 +45,6 @@ type journal struct {
 	last  rowsOf
 }
 
-// maxCachedParts limits the entries that a shard caches in journal.parts.
 const maxCachedParts = 1 << 14
 
 // The journal's header records whether a single server or a cluster maintains
@@ -85,7 +83,6 @@ func (s *shard) journalChange(b *store.Batch, seq clock.Seq, t ident.TableID, ow
 	b.Put(s.part, append(key, owner...), nil)
 }
 
-// journalEvent adds a journal entry for an event of a table, or of an owner's rows in it.
 func (s *shard) journalEvent(
 	b *store.Batch, seq clock.Seq, event byte, t ident.TableID, owner ident.UserID,
 ) {

@@ -12,7 +12,6 @@ import (
 // adds or removes, its request id, and the schemas of its tables. So the checks
 // that it passed when it was prepared still hold when it is applied.
 
-// locks holds the keys that a shard's unresolved intents have locked.
 type locks struct {
 	held   map[tableKey]struct{}
 	tables map[ident.TableID]int // number of locked keys in each table

@@ -401,7 +401,6 @@ func (m *Machine) Seal(b *store.Batch, v *store.View) error {
 	return nil
 }
 
-// seal adds the number of live rows to b, if it has changed.
 func (t *tableState) seal(b *store.Batch, v *store.View) (err error) {
 	if t.delta == 0 {
 		return nil

@@ -82,7 +82,6 @@ func recallNumbered(get func(key []byte) ([]byte, bool, error), r *command.Reque
 	return Outcome{Err: errOutOfOrder}, true, nil
 }
 
-// recordNumbered stores a request's number as its client's latest, if the request is numbered.
 func (s *shard) recordNumbered(b *store.Batch, v *store.View, r *command.Request) error {
 	n, ok := numberedOf(r)
 	if !ok {

@@ -39,7 +39,6 @@ func readMarkKey(w *command.Write) []byte {
 	return binary.BigEndian.AppendUint16([]byte(prefix), uint16(hash))
 }
 
-// markReads stages the command.MarkRead writes of a command that takes effect at seq.
 func (s *shard) markReads(b *store.Batch, writes []command.Write, seq clock.Seq) {
 	for i := range writes {
 		if w := &writes[i]; w.Op == command.MarkRead {
@@ -84,7 +83,6 @@ func (s *shard) checkRemoval(mark *command.Write) Outcome {
 	return Outcome{}
 }
 
-// isPrepared reports whether an intent has an operation on the table and owner of w.
 func (s *shard) isPrepared(op row.Op, w *command.Write) bool {
 	for _, it := range s.intents {
 		for i := range it.c.Writes {

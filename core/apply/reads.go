@@ -295,7 +295,6 @@ func addsEntryTo(read readset.Cover, w *command.Write) bool {
 	return false
 }
 
-// stagedKeys returns the sorted keys that the open batch puts into a partition.
 func (r *readValidator) stagedKeys(p store.Partition) [][]byte {
 	keys, known := r.staged[p.Name]
 	if !known {

@@ -62,7 +62,6 @@ func newFilterBlock(last ident.ShardID) *filterBlock {
 	return &filterBlock{words: make([]atomic.Uint32, size)}
 }
 
-// wordsOf returns the three words of the Bloom filter that a hash selects.
 func (b *filterBlock) wordsOf(hash uint64) (words [3]*atomic.Uint32) {
 	for i := range words {
 		words[i] = &b.words[(hash>>(21*i)%(1<<21))*uint64(len(b.words))>>21]

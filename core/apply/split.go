@@ -44,7 +44,7 @@ func (s *shard) putAttempt(b *store.Batch, attempt, pause clock.Seq) {
 	b.Put(s.part, []byte(keyAttempt), binary.BigEndian.AppendUint64(val, uint64(pause)))
 }
 
-// has reports whether an owner belongs to shard id, whose state x is.
+// has reports whether an owner belongs to shard id. x is its state.
 func (x *shardSplit) has(id ident.ShardID, owner ident.UserID) bool {
 	return owner == "" || id == ident.SystemShard || x.Count == x.initial ||
 		x.Count > 0 && keyspace.Layout{Initial: x.initial, Count: x.Count}.Of(owner) == id

@@ -86,7 +86,6 @@ const (
 	windowSize   = 1 + 8 + 8 + ticketWindow/8
 )
 
-// sealWindows writes the ticket windows that have changed to b.
 func (s *shard) sealWindows(b *store.Batch) {
 	for node, w := range s.windows {
 		if !w.dirty {

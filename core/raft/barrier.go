@@ -199,7 +199,6 @@ const (
 	readIndexTimeout = time.Minute
 )
 
-// readStart is the time and the lease state just before a ReadIndex request.
 type readStart struct {
 	at     time.Time
 	leases roundStart

@@ -148,7 +148,6 @@ func (l *leases) readIndex(lastIndex func() uint64) (index uint64, held bool) {
 	return index, held
 }
 
-// isVisible reports whether readers see the log up to index.
 func (l *leases) isVisible(index uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -307,7 +307,6 @@ func (c *inflightEntry) proposeUntilApplied() {
 	}
 }
 
-// attemptResult is how one attempt to propose an entry has ended.
 type attemptResult int
 
 const (

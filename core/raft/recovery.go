@@ -28,7 +28,6 @@ import (
 // Seeding a new group from the applied state would drop the end of the log, which may have been
 // acknowledged. dragonboat's ImportSnapshot has that flaw too, and needs the node stopped.
 
-// recovering reports whether the shard is being recovered on this node.
 func (g *group) recovering() bool { return g.r.opts.Recovery(g.shard).Node == g.r.opts.Node }
 
 // awaitsGap reports whether a recovery on this node has yet to record its gap, the

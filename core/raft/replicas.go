@@ -217,7 +217,6 @@ func nonVotingKey(s ident.ShardID, id replica.ReplicaID) []byte {
 	return binary.BigEndian.AppendUint64(shardKey(keyNonVoting, s), uint64(id))
 }
 
-// hasFlag reports whether the node's partition has key.
 func (r *Log) hasFlag(key []byte) (bool, error) {
 	v := r.db.View()
 	defer v.Release()

@@ -138,7 +138,6 @@ type snapshotSink interface {
 	pair(key, value []byte) error // may retain the slices
 }
 
-// readSnapshot decodes and verifies a shard's snapshot, and passes its contents to sink.
 func readSnapshot(r io.Reader, shard ident.ShardID, sink snapshotSink) error {
 	head := make([]byte, len(snapshotMagic)+3)
 	if _, err := io.ReadFull(r, head); err != nil {

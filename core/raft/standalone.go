@@ -205,7 +205,6 @@ func (g *group) hasVote() (votes bool, err error) {
 	return votes, nil
 }
 
-// hasIntents reports whether any of the shards has an unresolved part of a cross-shard transaction.
 func (r *Log) hasIntents(shards []ident.ShardID) (bool, error) {
 	v := r.db.View()
 	defer v.Release()

@@ -101,7 +101,7 @@ const (
 	keepLogLimit = 16  // multiple of Options.SnapshotBytes that forces a truncation
 )
 
-// keepLog postpones automatic truncation during a snapshot transfer, until some time after sent.
+// keepLog postpones automatic truncation until a while after the caller reports a snapshot sent.
 func (g *group) keepLog() (sent func()) {
 	began := time.Now()
 	g.sending.Add(1)

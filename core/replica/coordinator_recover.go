@@ -23,7 +23,6 @@ const Patience = 3 * time.Second
 // They finish the transaction only as a fallback, in case that leader can't reach the other shards.
 const nonLeaderFactor = 4
 
-// recordAges tracks when Recover first saw each intent and decision.
 type recordAges struct {
 	now       func() time.Time
 	firstSeen map[txRecord]time.Time // the records that the previous call of Recover saw

@@ -78,7 +78,6 @@ func validateHere(ctx context.Context, db *store.DB, m *apply.Machine, log Log,
 	}
 }
 
-// refusal returns err, or else the outcomes of n commands of which the one at i was refused.
 func refusal(n, i int, out apply.Outcome, err error) ([]apply.Outcome, error) {
 	if err != nil {
 		return nil, err

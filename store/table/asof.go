@@ -67,7 +67,6 @@ func (t Table) firstAfter(
 	return present, true, nil
 }
 
-// version returns the first record in a range of version keys, and whether there is one.
 func (t Table) version(v *store.View, r store.Range) (
 	rec row.Record, found bool, err error,
 ) {

@@ -50,7 +50,6 @@ func (t *Table) noteRead(u ident.UserID, seq clock.Seq) {
 	}
 }
 
-// fetchPayload returns a cold record with its payload.
 func (t Table) fetchPayload(
 	ctx context.Context, v *store.View, u ident.UserID, rec row.Record,
 ) (row.Record, error) {

@@ -107,7 +107,6 @@ func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 	return t.Erasing(v, u)
 }
 
-// eraseStep is the state of one call of Erase.
 type eraseStep struct {
 	Erasure
 	table  Table
@@ -118,7 +117,6 @@ type eraseStep struct {
 	out    Erased
 }
 
-// eraseRange is a range of a user's keys, and the function that handles each key.
 type eraseRange struct {
 	lo, hi []byte
 	visit  func(key, value []byte) error

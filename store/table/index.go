@@ -251,7 +251,6 @@ func (r *Indexed) Next() bool {
 	return true
 }
 
-// takeAhead moves to a row that was read ahead, if there is one.
 func (r *Indexed) takeAhead() bool {
 	it, ok, err := r.ahead.take(r.ctx, r.table, r.view, r.user)
 	if err == nil && ok {

@@ -178,7 +178,6 @@ func (r *Rows) alive() bool {
 	return r.err == nil
 }
 
-// wanted describes the iteration's range and needs for Cold.Scan.
 func (r *Rows) wanted() Wanted {
 	if r.need.ColdFilter != nil {
 		r.need.Filter, r.need.ColdFilter = r.need.ColdFilter(), nil
@@ -187,7 +186,6 @@ func (r *Rows) wanted() Wanted {
 		Filter: r.need.Filter, Reverse: r.reverse, Batches: r.batches()}
 }
 
-// takeAhead moves to a row that was read ahead, if there is one.
 func (r *Rows) takeAhead() bool {
 	r.key = nil
 	it, ok, err := r.ahead.take(r.ctx, r.table, r.view, r.user)

@@ -54,12 +54,10 @@ type scanner struct {
 // After reading this many cold rows one by one, a scanner tries to scan their segments instead.
 var scanThresholds = [...]int{0, firstWindow, longWindow}
 
-// due reports whether the next of the scanThresholds has been reached.
 func (s *scanner) due() bool {
 	return !s.disabled && s.asked < len(scanThresholds) && s.passed >= scanThresholds[s.asked]
 }
 
-// open requests a Scan from t.Cold, and reports whether it got one.
 func (s *scanner) open(ctx context.Context, t Table, v *store.View, w Wanted) bool {
 	for s.due() {
 		s.asked++
