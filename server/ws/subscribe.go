@@ -116,7 +116,6 @@ func (c *conn) activate(s *sub, source *live.Subscription) {
 // reserve claims the id of a subscription that is about to be opened.
 func (c *conn) reserve(s *sub) error {
 	if len(s.id) > maxIDBytes {
-		s.id = ""
 		return fault.New(fault.InvalidParameter,
 			"the subscription id is longer than %d bytes", maxIDBytes)
 	}

@@ -1,6 +1,7 @@
 package ws
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"os"
@@ -121,9 +122,7 @@ func (c *conn) writePending(pending []byte) ([]byte, error) {
 		return pending, nil
 	}
 	err := c.writeCounted(pending)
-	if err == nil { // after a timeout, the error holds the unwritten part of pending
-		putBuffer(pending)
-	}
+	putBuffer(pending)
 	return nil, err
 }
 
@@ -182,11 +181,8 @@ func (c *conn) runJob(pending []byte, j job, failed error) ([]byte, error) {
 	case j.last:
 		return nil, c.writeFrames(j.frames)
 	case j.frames != nil:
-		err := c.writeFrames(j.frames)
-		if err == nil { // after a timeout, the error holds the unwritten part of j.frames
-			putBuffer(j.frames)
-		}
-		return nil, err
+		defer putBuffer(j.frames)
+		return nil, c.writeFrames(j.frames)
 	case j.poll != nil:
 		return c.poll(pending, j.poll, j.source)
 	}
@@ -219,8 +215,8 @@ func (c *conn) endWriting(err error) {
 	c.changed.Broadcast()
 }
 
-// slowError means that the socket accepted no data for the write timeout. rest is
-// the unwritten remainder of the current frame.
+// slowError means that the socket accepted no data for the write timeout. rest is a copy
+// of the current frame's unwritten bytes, since another connection may reuse the frame's buffer.
 type slowError struct{ rest []byte }
 
 func (e *slowError) Error() string { return "ws: the client is not reading" }
@@ -229,7 +225,7 @@ func (e *slowError) Error() string { return "ws: the client is not reading" }
 func (c *conn) writeFrames(frames []byte) error {
 	at, err := c.writeBytes(frames)
 	if errors.Is(err, errSlow) {
-		return &slowError{frames[at:frameEnd(frames, at)]}
+		return &slowError{bytes.Clone(frames[at:frameEnd(frames, at)])}
 	}
 	return err
 }
@@ -252,7 +248,7 @@ func (c *conn) writeChange(frames, body []byte, e *live.Event) error {
 		return err
 	}
 	if at, err = c.writeBytes(body); errors.Is(err, errSlow) {
-		return &slowError{body[at:]}
+		return &slowError{bytes.Clone(body[at:])}
 	}
 	return err
 }
@@ -293,8 +289,7 @@ func (c *conn) closeSlowClient(rest []byte) {
 	err := fault.New(fault.SlowConsumer, "the client is reading too slowly; resume from the cursor")
 	c.srv.opts.Logger.Info("closed a websocket whose client was reading too slowly",
 		"peer", c.net.RemoteAddr())
-	tail := append([]byte(nil), rest...)
-	tail = appendFrame(tail, ws.OpText, c.currentDialect().appendError(nil, "", err))
+	tail := appendFrame(rest, ws.OpText, c.currentDialect().appendError(nil, "", err))
 	c.close(err)
 	c.mu.Lock()
 	tail = append(tail, c.finalFrame...)

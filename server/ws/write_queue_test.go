@@ -2,6 +2,7 @@ package ws // to control when writers run
 
 import (
 	"bytes"
+	"errors"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -61,6 +62,21 @@ func TestConn_WritesChangesAndAnswersTogether(t *testing.T) {
 		synctest.Wait()
 		if total.Used() != 0 {
 			t.Errorf("%d bytes are still counted", total.Used())
+		}
+	})
+}
+
+func TestConn_TimeoutKeepsNoReferenceToTheBuffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := net.Pipe()
+		c := newConn(&Server{ctx: t.Context(), opts: Options{}.withDefaults()}, server, nil)
+		defer c.abort()
+		go func() { _, _ = client.Read(make([]byte, 2)) }() // only the frame's header
+		frames := appendFrame(nil, ws.OpText, []byte("mine"))
+		err := c.writeFrames(frames)
+		clear(frames) // as another connection would, which gets the buffer from the pool
+		if slow := (*slowError)(nil); !errors.As(err, &slow) || string(slow.rest) != "mine" {
+			t.Errorf("the write returned %#v; want the rest of the frame", err)
 		}
 	})
 }
