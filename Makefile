@@ -17,7 +17,7 @@ help:
 	@$(foreach target,$(MAIN_TARGETS),$(call describe,$(target)) | expand -t 12;)
 	@printf '\nRun .ci/run before you submit a change; see CONTRIBUTING.md.\n'
 
-help-all: ## list all targets: single suites, benchmarks and releasing
+help-all: ## list more targets: single suites, benchmarks and releasing
 	@$(call describe,[a-z0-9-]+) | sort | expand -t 22
 
 run: build ## build and start the server; its data is in bin/data

@@ -11,11 +11,13 @@
 //
 // A live query is a loop:
 //
-//	for change, err := range db.Watch(ctx, alice, "SELECT * FROM chat.messages") {
+//	for change, err := range db.Watch(ctx, alice, "SELECT content FROM chat.messages") {
 //		if err != nil {
 //			return err
 //		}
-//		fmt.Println(change.Type, change.Rows)
+//		for _, row := range change.Rows {
+//			fmt.Println(change.Type, row[0].Text())
+//		}
 //	}
 //
 // Start with [Open] and the methods that [Engine] lists. Each call takes the caller's

@@ -2,9 +2,7 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
@@ -24,6 +22,7 @@ type Change struct {
 	// Columns describes Rows. Select the primary key if you need to identify rows.
 	Columns []result.Column
 	// Rows has all rows of a snapshot. Otherwise it has one: the new row, or the deleted one.
+	// Read a value with its Text, Int or ToAny method.
 	Rows [][]value.Value
 	// Position is the row's index in a result with ORDER BY: after the change, or before
 	// a delete. It is -1 for a snapshot, and if the result has no order.
@@ -32,9 +31,9 @@ type Change struct {
 	Warnings []string
 }
 
-// Watch runs a live query. It yields a [Snapshot] of the result, and then each change
-// in commit order. A later snapshot replaces all earlier rows; one follows, for example,
-// a TRUNCATE. The parameters are those of [Engine.Query].
+// Watch runs a live query. It yields a [Snapshot] of the result, and then its changes, one
+// row at a time. A query with LIMIT, joins or aggregates may skip intermediate states. A later
+// snapshot replaces all rows, as after a TRUNCATE. The parameters are those of [Engine.Query].
 //
 // The query starts with the loop, and is closed when the loop ends. If it fails, ctx
 // ends or the engine is closed, Watch yields an error and stops. A slow loop delays no
@@ -82,7 +81,7 @@ func (e *Engine) watch(
 		for _, m := range messages {
 			switch m := m.(type) {
 			case live.Ack:
-				snapshot.Columns, snapshot.Warnings = m.Columns, warningsOf(m)
+				snapshot.Columns, snapshot.Warnings = m.Columns, m.Warnings
 			case live.Schema: // the earlier rows may have other columns
 				return true, nil
 			case live.Resync:
@@ -115,14 +114,6 @@ func (e *Engine) watch(
 			}
 		}
 	}
-}
-
-func warningsOf(ack live.Ack) []string {
-	if ack.OmittedGroups == 0 {
-		return ack.Warnings
-	}
-	return append(slices.Clip(ack.Warnings), fmt.Sprintf("the result leaves out %d of the "+
-		"user's groups; raise Options.Live.MaxGroups to include them", ack.OmittedGroups))
 }
 
 // removesGroup reports whether an event deletes all rows of a group, without listing them.
