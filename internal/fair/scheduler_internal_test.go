@@ -46,6 +46,8 @@ func TestScheduler_sharesByUser(t *testing.T) {
 		if many.Load()+one.Load() > 1100 || one.Load() < 300 {
 			t.Errorf("in 1000 ms on one slot, ten tasks of a user ran %d ms and another user's task %d ms", many.Load(), one.Load())
 		}
+		s.mu.Lock() // the last poll may still be running
+		defer s.mu.Unlock()
 		if len(s.holders)+len(s.queues)+s.turns.Len() != 0 {
 			t.Error("ended tasks are still known")
 		}
