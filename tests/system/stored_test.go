@@ -51,8 +51,8 @@ var operations = map[string]operation{
 	"shard record keyIntent":   {dialect.Call, "workloads/features/procedures.go"},
 	"shard record keyResolved": {dialect.Call, "workloads/features/procedures.go"},
 	"shard record keyDecision": {dialect.Call, "workloads/features/procedures.go"},
-	"shard record keyBooks":    {dialect.Call, "workloads/features/procedures.go"},
-	"shard record keyName":     {dialect.Insert, "workloads/features/flows.go"},
+	"shard record keySummary":  {dialect.Call, "workloads/features/procedures.go"},
+	"shard record keyEntry":    {dialect.Insert, "workloads/features/flows.go"},
 	"shard record keyJournal":  {dialect.Insert, "workloads/features/flows.go"},
 
 	"table namespaces":         {dialect.AlterNamespace, "workloads/features/catalogue.go"},
