@@ -286,7 +286,7 @@ func strangers(t *testing.T, c *cluster.Cluster) {
 		{"an empty data directory", `storage.data_dir = "empty"`,
 			"node number 3 is in use by another data directory"},
 		{"another number of shards", "storage.data_dir = \"fewer\"\nstorage.shards = 3",
-			"set storage.shards to the same value on all nodes"},
+			"set storage.shards to the cluster's number on the new node"},
 		{"another's data directory",
 			fmt.Sprintf("storage.data_dir = %q", third.DataDir()+"-copy"),
 			"belongs to node 3, not 2"},
