@@ -33,3 +33,14 @@ func TestRequest_isClassifiedWithItsParameters(t *testing.T) {
 		t.Error("the request is not recognised as a query")
 	}
 }
+
+func TestResultHeader_rowsDroppedByRelease05(t *testing.T) {
+	for message, want := range map[string]bool{
+		"1 row inserted": false,
+		"1 row inserted; the RETURNING rows were too large to be saved for a repeated request": true,
+	} {
+		if got := (&resultHeader{Message: message}).result().RowsDropped; got != want {
+			t.Errorf("RowsDropped is %v for %q", got, message)
+		}
+	}
+}
