@@ -60,9 +60,11 @@ test("a returning visitor's new page", async (t) => {
     return device;
   }
 
+  // If the server's rows come before the table's new definition, an unsent row has a placeholder for the default.
+  const hasTags = (row) => row.tags === "x" || (row._pending && row.tags === "");
   for (const [name, sql, change, fits, method] of [
-    ["an added column", "SELECT * FROM m", addTags, (row) => row.tags === "x"],
-    ["an added column, in a list", "SELECT * FROM m", addTags, (row) => row.tags === "x", "list"],
+    ["an added column", "SELECT * FROM m", addTags, hasTags],
+    ["an added column, in a list", "SELECT * FROM m", addTags, hasTags, "list"],
     ["a renamed column", "SELECT * FROM m", "ALTER TABLE app.m RENAME COLUMN kind TO sort", (row) => row.sort === "a"],
     ["a new type", "SELECT id, text, n AS count FROM m", "ALTER TABLE app.m MODIFY n BIGINT", (row) => typeof row.count !== "number"],
     ["NOT NULL", "SELECT id, text, n FROM m", "UPDATE app.*.m SET n = 0; ALTER TABLE app.m MODIFY n INT NOT NULL", (row) => row.n !== null],
@@ -81,6 +83,25 @@ test("a returning visitor's new page", async (t) => {
       assert.deepEqual(view.history.flat().filter((row) => !fits(row)), []);
     });
   }
+
+  await t.test("replaces an unsent row's placeholder when a new column's definition comes late", async (t) => {
+    const device = await visit(t, "SELECT * FROM m", addTags);
+    let release;
+    const released = new Promise((resolve) => (release = resolve));
+    device.intercept = () => released;
+    class WebSocket extends device.WebSocket {
+      send(text) {
+        if (text.includes("SHOW CREATE")) void released.then(() => super.send(text));
+        else super.send(text);
+      }
+    }
+    device.setOnline(true);
+    const view = watch(device.client({ WebSocket, schema: await generate(server) }), "SELECT * FROM m");
+    await view.shows("one,two,unsent?");
+    assert.deepEqual(view.rows.map((row) => row.tags), ["x", "x", ""]);
+    release();
+    await until(() => view.rows.map((row) => row.tags).join() === "x,x,x", "the default");
+  });
 
   await t.test("shows stored rows that still fit, with unsent writes", async (t) => {
     const device = await visit(t, "SELECT id, text, kind FROM m", addTags);
