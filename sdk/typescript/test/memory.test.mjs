@@ -27,7 +27,8 @@ for (const [way, upload] of Object.entries(ways)) {
   test(`${uploads} uploads at once add less than ${most / 2 ** 20} MB to the server: ${way}`, {
     skip: process.platform === "linux" ? false : "there is no /proc",
   }, async (t) => {
-    const server = await Server.start(t);
+    // Without GOGC, a busy server collects only every 64 MiB, whatever its requests hold.
+    const server = await Server.start(t, { GOGC: "50" });
     await server.sql("CREATE NAMESPACE app");
     const proc = (name) => `/proc/${server.process.pid}/${name}`;
     const memory = (of) => Number(new RegExp(`^${of}:\\s+(\\d+) kB`, "m").exec(readFileSync(proc("status")))[1]) * 1024;

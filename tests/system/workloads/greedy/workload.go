@@ -72,7 +72,7 @@ func settings(harness.Scenario) []string {
 		"KALAMDB_AUTH_SIGNUP_RATE=100000", // as for someone with many addresses
 		"KALAMDB_AUTH_ACCESS_TTL=24h",     // longer than a run
 		"KALAMDB_STORAGE_SHARDS=1",        // the honest user shares the guest's shard
-		"GOGC=100", "FAILPOINT_LOG=",      // as in production
+		"GOGC=", "FAILPOINT_LOG=",         // as in production
 	})
 }
 
