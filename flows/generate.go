@@ -40,7 +40,7 @@ const (
 // generateColumns are the columns of a GENERATE step's result.
 var generateColumns = []string{
 	"finish_reason", "input_tokens", "output_tokens", "tool_calls", "text", "error_code", "error",
-	"label",
+	"label", "cached_tokens",
 }
 
 // partsColumns are those of a step with PARTS.
@@ -144,7 +144,7 @@ func codeOfFailure(err error) fault.Code {
 func (g *generation) output(finish modelapi.FinishReason, failure error) record {
 	values := []value.Value{value.NewText(string(finish)), value.NewBigInt(g.InputTokens),
 		value.NewBigInt(g.OutputTokens), value.NewBigInt(g.ToolCalls), value.NewText(g.Text),
-		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel),
+		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel), value.NewBigInt(g.CachedTokens),
 		result.TextOrNull(string(detail.ReasonOf(failure))), value.NewBigInt(int64(g.OmittedTurns)),
 		value.NewBigInt(int64(g.omittedFiles)), value.NewBool(g.replaced)}
 	if failure != nil {
@@ -318,6 +318,7 @@ func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
 	g.Text = text.Text()
 	g.InputTokens += answer.Usage.InputTokens
 	g.OutputTokens += answer.Usage.OutputTokens
+	g.CachedTokens += answer.Usage.CachedTokens
 	return answer, unanswered, err
 }
 

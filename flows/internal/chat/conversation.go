@@ -35,6 +35,7 @@ type Conversation struct {
 	ToolCalls    int64              `json:"tool_calls"`
 	InputTokens  int64              `json:"input_tokens"`
 	OutputTokens int64              `json:"output_tokens"`
+	CachedTokens int64              `json:"cached_tokens,omitempty"`
 
 	// See flows/generate_original.go.
 	Original *string               `json:"original,omitempty"`

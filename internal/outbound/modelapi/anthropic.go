@@ -157,7 +157,8 @@ func (d *decoder) decodeAnthropic(e event) {
 	p := &d.anthropic
 	v.Usage, v.Message.Usage = &p.usage, &p.usage
 	d.parse(e.data, &v)
-	d.usage = Usage{p.usage.Input + p.usage.CacheWrite + p.usage.CacheRead, p.usage.Output}
+	d.usage = Usage{p.usage.Input + p.usage.CacheWrite + p.usage.CacheRead, p.usage.Output,
+		p.usage.CacheRead}.checked()
 	switch e.kind {
 	case "message_start":
 		d.needsEnd = true

@@ -40,7 +40,14 @@ var recordings = []struct {
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":939}}`), "{30 909}"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"completion_tokens_details":{"reasoning_tokens":900}}}`), "{30 909}"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":39,"cache_read_input_tokens":20}}`), "{30 9}"},
-	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":59,"cache_read_input_tokens":20}}`), "{50 9}"},
+	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":59,"cache_read_input_tokens":20}}`), "{50 9} cached=20"},
+	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"prompt_tokens_details":{"cached_tokens":8}}}`), "{30 0} cached=8"},
+	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"prompt_tokens_details":null,"prompt_cache_hit_tokens":99}}`), "cached=30"},
+	{OpenAIResponses, events(`{"type":"response.completed","response":{"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":8}}}}`),
+		"{9 0} cached=8"},
+	{Anthropic, anthropicStream("end_turn", `{"type":"message_delta","usage":{"cache_read_input_tokens":5}}`), "{8 4} cached=5"},
+	{Gemini, events(`{"candidates":[{"finishReason":"STOP"}],"usageMetadata":{"promptTokenCount":7,"cachedContentTokenCount":4}}`),
+		"{7 0} cached=4"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30.0,"completion_tokens":9.0}}`), "{30 9}"},
 	{OpenAI, events(choice("", "stop"), `{"x_groq":{"usage":{"prompt_tokens":30,"completion_tokens":9}}}`), "{30 9}"},
 	{OpenAIResponses, events(`{"type":"response.completed","response":{"usage":{"input_tokens":30,"output_tokens":9,"total_tokens":939}}}`), "{30 909}"},
@@ -109,7 +116,7 @@ func summarize(t *testing.T, api API, from io.Reader) (summary string, a Answer)
 	for _, c := range a.ToolCalls {
 		summary += fmt.Sprintf(" %s(%s)", c.Name, c.Arguments)
 	}
-	return fmt.Sprint(summary, " ", a.Usage), a
+	return fmt.Sprintf("%s {%d %d} cached=%d", summary, a.Usage.InputTokens, a.Usage.OutputTokens, a.Usage.CachedTokens), a
 }
 
 func TestDecoder(t *testing.T) {

@@ -100,11 +100,12 @@ func (d *decoder) decodeGemini(e event) {
 			ToolPrompt int64 `json:"toolUsePromptTokenCount"`
 			Candidates int64 `json:"candidatesTokenCount"`
 			Thoughts   int64 `json:"thoughtsTokenCount"`
+			Cached     int64 `json:"cachedContentTokenCount"`
 		} `json:"usageMetadata"`
 	}
 	d.parse(e.data, &v)
 	if u := v.Usage; u != nil && u.Prompt > 0 {
-		d.usage = Usage{u.Prompt + u.ToolPrompt, u.Candidates + u.Thoughts}
+		d.usage = Usage{u.Prompt + u.ToolPrompt, u.Candidates + u.Thoughts, u.Cached}.checked()
 	}
 	if reason := v.Feedback.BlockReason; reason != "" {
 		d.reason, d.blocked, d.finished = reason, true, true

@@ -189,7 +189,7 @@ func streamError(ctx context.Context, err error) *Error {
 func (m Model) answer(d *decoder) (Answer, *Error) {
 	a := Answer{Message: Message{Role: RoleAssistant, Text: d.text.String(), Thoughts: m.thoughts(d)},
 		Reasoning: d.reasoning.String(), Finish: d.finishReason(), ServiceReason: d.reason,
-		Usage: Usage{max(d.usage.InputTokens, 0), max(d.usage.OutputTokens, 0)}}
+		Usage: d.usage}
 	switch {
 	case d.reason == "":
 		return a, &Error{Message: ErrCut.Error(), Retryable: true, Err: ErrCut}

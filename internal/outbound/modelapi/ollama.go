@@ -88,7 +88,8 @@ func (d *decoder) decodeOllama(e event) {
 		d.addCall(c.ID, c.Function.Name, string(c.Function.Arguments))
 	}
 	if v.Done {
-		d.closed, d.reason, d.usage = true, cmp.Or(v.Reason, "stop"), Usage{v.Input, v.Output}
+		d.closed, d.reason = true, cmp.Or(v.Reason, "stop")
+		d.usage = Usage{InputTokens: v.Input, OutputTokens: v.Output}.checked()
 		d.endContent()
 	}
 }

@@ -4,6 +4,13 @@ package modelapi
 type Usage struct {
 	InputTokens  int64 // including cached ones
 	OutputTokens int64 // including reasoning
+	CachedTokens int64 // the input that was read from the service's prompt cache
+}
+
+// checked returns the usage without impossible counts.
+func (u Usage) checked() Usage {
+	input := max(u.InputTokens, 0)
+	return Usage{input, max(u.OutputTokens, 0), min(max(u.CachedTokens, 0), input)}
 }
 
 // count is a number of tokens. Some gateways write it as 100.0.
@@ -24,6 +31,16 @@ type otherCounts struct {
 	Total      count `json:"total_tokens"`
 	CacheWrite count `json:"cache_creation_input_tokens"`
 	CacheRead  count `json:"cache_read_input_tokens"`
+
+	// The other names for cached input.
+	ChatDetails      inputDetails `json:"prompt_tokens_details"`
+	ResponsesDetails inputDetails `json:"input_tokens_details"`
+	DeepSeekCached   count        `json:"prompt_cache_hit_tokens"`
+	KimiCached       count        `json:"cached_tokens"`
+}
+
+type inputDetails struct {
+	Cached count `json:"cached_tokens"`
 }
 
 type outputDetails struct {
@@ -41,7 +58,9 @@ func (c otherCounts) complete(input, output count, details outputDetails) Usage 
 	case details.Reasoning > output:
 		output += details.Reasoning
 	}
-	return Usage{input.tokens(), output.tokens()}
+	cached := max(c.ChatDetails.Cached, c.ResponsesDetails.Cached, c.CacheRead, c.DeepSeekCached,
+		c.KimiCached)
+	return Usage{input.tokens(), output.tokens(), cached.tokens()}.checked()
 }
 
 // uncountedBytes returns the size of the output so far, or 0 if its final count has come.

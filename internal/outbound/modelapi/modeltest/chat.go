@@ -25,7 +25,7 @@ type Reply struct {
 	// Finish is empty for a normal end, FinishLength or FinishFiltered. Anthropic reports the latter
 	// as a refusal, and Ollama can't report it.
 	Finish modelapi.FinishReason
-	// Usage is by default 10 input tokens and 5 output tokens.
+	// Usage is by default 10 input tokens and 5 output tokens. Ollama reports no cached ones.
 	Usage modelapi.Usage
 	// Before is called before each piece of Text. It may block.
 	Before func(piece int)

@@ -95,7 +95,7 @@ func parseAnthropic(x *exchange) error {
 }
 
 func streamAnthropic(s *replyStream) {
-	cached := s.Usage.InputTokens / 2
+	cached := s.Usage.CachedTokens
 	s.send(object{"type": "message_start", "message": object{"id": "msg_1", "type": "message",
 		"role": "assistant", "model": s.Model, "content": []object{}, "stop_reason": nil,
 		"usage": object{"input_tokens": s.Usage.InputTokens - cached,

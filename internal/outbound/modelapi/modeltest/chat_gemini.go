@@ -113,7 +113,8 @@ func (x *exchange) addGeminiParts(c geminiContent, role modelapi.Role) error {
 }
 
 func streamGemini(s *replyStream) {
-	usage := object{"promptTokenCount": s.Usage.InputTokens}
+	usage := object{"promptTokenCount": s.Usage.InputTokens,
+		"cachedContentTokenCount": s.Usage.CachedTokens}
 	send := func(candidate object, parts ...object) {
 		candidate["index"], candidate["content"] = 0, object{"role": "model", "parts": parts}
 		s.send(object{"candidates": []object{candidate}, "usageMetadata": usage})

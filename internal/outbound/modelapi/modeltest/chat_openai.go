@@ -136,7 +136,8 @@ func streamOpenAI(s *replyStream) {
 		"finish_reason": s.reason("stop", "tool_calls", "length", "content_filter")})
 	if u := s.Usage; strings.Contains(s.Body, `"include_usage":true`) {
 		chunk(object{"prompt_tokens": u.InputTokens, "completion_tokens": u.OutputTokens,
-			"total_tokens": u.InputTokens + u.OutputTokens})
+			"total_tokens":          u.InputTokens + u.OutputTokens,
+			"prompt_tokens_details": object{"cached_tokens": u.CachedTokens}})
 	}
 	s.write("data: [DONE]\n\n")
 }

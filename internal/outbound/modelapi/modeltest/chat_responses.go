@@ -122,7 +122,8 @@ func streamResponses(s *replyStream) {
 	}
 	response["status"], response["output"] = status, w.output
 	response["usage"] = object{"input_tokens": s.Usage.InputTokens,
-		"output_tokens": s.Usage.OutputTokens}
+		"output_tokens":        s.Usage.OutputTokens,
+		"input_tokens_details": object{"cached_tokens": s.Usage.CachedTokens}}
 	w.event(status, object{"response": response})
 }
 
