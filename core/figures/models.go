@@ -16,6 +16,8 @@ func models(c model.Counts, f model.FillStatus) []Figure {
 		count("model_calls_limited", c.Limited, "requests",
 			"Calls that a limit of calls or tokens has refused."),
 		count("model_input_tokens", c.InputTokens, "tokens", "Input tokens that models reported."),
+		count("model_cached_tokens", c.CachedTokens, "tokens",
+			"The input tokens that providers read from their prompt caches."),
 		count("model_output_tokens", c.OutputTokens, "tokens", "Output tokens that models reported."),
 		now("embeddings_pending", f.Pending, "rows",
 			"Rows known to be waiting for a vector. More are looked for as these are filled."),

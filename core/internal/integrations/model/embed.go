@@ -184,6 +184,7 @@ func (h *Handle) embedBatch(
 	}
 	if settle(out.Usage); err != nil {
 		s.failures.Add(1)
+		h.noteEmbedFailure(err, texts)
 		return nil, err
 	}
 	vectors := make([]value.Value, len(out.Vectors))

@@ -61,6 +61,7 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 	}
 	if !errors.Is(context.Cause(ctx), context.Canceled) { // or the caller has stopped it
 		s.failures.Add(1)
+		h.noteGenerateFailure(err, prompt, began)
 	}
 	return answer, err
 }

@@ -44,6 +44,11 @@ type spending struct {
 	Calls  int64 `json:"calls"`
 	Input  int64 `json:"input_tokens"`
 	Output int64 `json:"output_tokens"`
+	Cached int64 `json:"cached_tokens,omitempty"` // a part of Input
+}
+
+func (s spending) plus(o spending) spending {
+	return spending{s.Calls + o.Calls, s.Input + o.Input, s.Output + o.Output, s.Cached + o.Cached}
 }
 
 // dayUsage is a document of catalog.KeptModelUsage.
@@ -112,7 +117,7 @@ func (e *entry) applyTo(day map[string]*dayUsage) (changed *dayUsage, wait time.
 		u.Input = max(u.Input, e.AtLeast-u.Output)
 	case e.Spent != nil && reserved:
 		delete(u.Reserved, e.ID)
-		u.spending = spending{u.Calls + e.Spent.Calls, u.Input + e.Spent.Input, u.Output + e.Spent.Output}
+		u.spending = u.plus(*e.Spent)
 	case e.Spent != nil || reserved: // a repetition
 		return nil, 0
 	default:

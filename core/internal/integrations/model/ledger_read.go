@@ -163,7 +163,8 @@ func (s *Service) UsageRows(ctx context.Context, id session.Identity, user, firs
 			return nil, err
 		}
 		rows = append(rows, []value.Value{day, result.Text(r.Model), result.Text(r.Owner.Shown()),
-			value.NewBigInt(r.Calls), value.NewBigInt(r.Input), value.NewBigInt(r.Output)})
+			value.NewBigInt(r.Calls), value.NewBigInt(r.Input), value.NewBigInt(r.Output),
+			value.NewBigInt(r.Cached)})
 	}
 	return rows, nil
 }

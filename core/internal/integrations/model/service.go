@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -55,7 +54,7 @@ type Service struct {
 	mu       sync.Mutex // orders stop and additions to settling
 	settling sync.WaitGroup
 
-	calls, failures, limited, inputTokens, outputTokens atomic.Int64
+	calls, failures, limited, inputTokens, outputTokens, cachedTokens atomic.Int64
 
 	filling atomic.Pointer[FillStatus]
 }
@@ -66,6 +65,7 @@ type Counts struct {
 	Limited         int64 // refusals by a limit of calls or tokens
 	InputTokens     int64
 	OutputTokens    int64
+	CachedTokens    int64 // a part of InputTokens
 }
 
 // NewService returns a Service, which the caller must close.
@@ -89,7 +89,8 @@ func (s *Service) Close() {
 // Counts returns the metrics.
 func (s *Service) Counts() Counts {
 	return Counts{Calls: s.calls.Load(), Failures: s.failures.Load(), Limited: s.limited.Load(),
-		InputTokens: s.inputTokens.Load(), OutputTokens: s.outputTokens.Load()}
+		InputTokens: s.inputTokens.Load(), OutputTokens: s.outputTokens.Load(),
+		CachedTokens: s.cachedTokens.Load()}
 }
 
 // Check returns an error if this node can't call a model.
@@ -119,6 +120,8 @@ type Handle struct {
 	caller  Caller
 	secret  string
 	charged int // calls for which no request has been made yet
+
+	lastFailure loggedFailure
 }
 
 // Open looks a model up, and checks that the caller may execute it and that it can be called.
@@ -140,60 +143,7 @@ func (s *Service) Open(ctx context.Context, c Caller, name string) (*Handle, err
 	}
 	if h.secret, err = s.secret(&h.Definition); err != nil {
 		return nil, h.failure(fault.PreconditionFailed, "can't be called",
-			&modelapi.Error{Message: fault.From(err).Message, Err: err})
+			&modelapi.Error{Message: fault.From(err).Message, Err: err}, "")
 	}
 	return h, nil
-}
-
-// refusals has the error for each kind of a provider's refusal.
-var refusals = map[modelapi.Kind]struct {
-	code    fault.Code
-	reason  detail.Reason
-	summary string
-}{
-	modelapi.TooLarge: {fault.InvalidParameter, detail.ModelContextFull,
-		"refused the input, which is too long"},
-	modelapi.Filtered: {fault.InvalidParameter, detail.ModelContentFilter,
-		"refused the input because of a content filter"},
-	modelapi.FileRefused: {fault.InvalidParameter, detail.ModelFile,
-		"can't read a file of this type, size or encoding"},
-	modelapi.NoBalance: {fault.PreconditionFailed, detail.ModelBalance,
-		"has used up its balance or quota at the provider"},
-}
-
-// Fault returns the error for the caller after a request has failed for good.
-func (h *Handle) Fault(e *modelapi.Error) error {
-	switch {
-	case fault.Is(e.Err, fault.RateLimitExceeded), detail.ReasonOf(e.Err) == detail.ModelContextFull:
-		return e.Err // a limit of ours, so no request was made
-	case fault.Is(e.Err, fault.PermissionDenied): // the host has an address that is not allowed
-		return h.failure(fault.PreconditionFailed, "can't be called", e)
-	case e.Kind != "":
-		r := refusals[e.Kind]
-		return detail.WithReason(h.failure(r.code, r.summary, e), r.reason)
-	case e.Retryable:
-		err := h.failure(fault.ModelUnavailable, "is not available at the moment", e)
-		err.RetryAfter = e.RetryAfter
-		return err
-	case e.BadInput:
-		return h.failure(fault.InvalidParameter, "refused the input, which may be too long", e)
-	}
-	return h.failure(fault.PreconditionFailed, "gave no usable response", e)
-}
-
-// failure logs a failed call, and returns its error. Only a dba gets the cause, which may describe
-// the provider's account. It may also quote a user's text, and no erasure reaches the log.
-func (h *Handle) failure(code fault.Code, summary string, e *modelapi.Error) *fault.Error {
-	cause, _ := outbound.Mask(e.Error(), map[string]string{"secret": h.secret}, 1, false)
-	log, logged := h.service.deps.Logger.With("model", h.Name), cause
-	if e.Err == nil { // otherwise the cause is in the connection or our settings
-		logged = "the model " + summary + "; set logging.level to debug for the message"
-		log.Debug("the message of a failed call of a model", "error", cause)
-	}
-	log.Warn("a call of a model failed", "status", e.Status, "code", fault.Excerpt(e.Code, 64),
-		"error", logged)
-	if !access.Manages(h.caller.Payer.Role) {
-		return fault.New(code, "model %s %s; the server's log has the reason", h.Name, summary)
-	}
-	return fault.New(code, "model %s %s: %s", h.Name, summary, cause)
 }

@@ -39,6 +39,7 @@ func withEstimates(u modelapi.Usage, inputBytes, uncountedBytes int) modelapi.Us
 	return modelapi.Usage{
 		InputTokens:  min(cmp.Or(max(u.InputTokens, 0), estimateTokens(inputBytes)), maxReported),
 		OutputTokens: min(max(u.OutputTokens, estimateTokens(uncountedBytes)), maxReported),
+		CachedTokens: max(min(u.CachedTokens, u.InputTokens, maxReported), 0), // never estimated
 	}
 }
 
@@ -198,7 +199,7 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 				share = payers[i].Tokens
 			}
 			part := func(n int64) int64 { return n*(before+share)/total - n*before/total }
-			*e.Spent = spending{1, part(u.InputTokens), part(u.OutputTokens)}
+			*e.Spent = spending{1, part(u.InputTokens), part(u.OutputTokens), part(u.CachedTokens)}
 			before += share
 		}
 		s.settle(entries, settleTime)
@@ -208,6 +209,7 @@ func (h *Handle) reserve(ctx context.Context, payers ...entry) (
 func (s *Service) countTokens(u modelapi.Usage) {
 	s.inputTokens.Add(u.InputTokens)
 	s.outputTokens.Add(u.OutputTokens)
+	s.cachedTokens.Add(u.CachedTokens)
 }
 
 // settle posts entries, even if their request was cancelled. If a shard is not available, that goes

@@ -178,16 +178,25 @@ func TestModel_secretStaysHidden(t *testing.T) {
 	f.Close()
 	f.contains(log.String(), "wrong API key")
 	f.contains(log.String(), "status=401")
-	for line := range strings.Lines(log.String()) {
-		if strings.Contains(line, "wrong API key") && !strings.Contains(line, "level=DEBUG") {
-			t.Errorf("the provider's message is logged by default: %s", line)
-		}
-	}
 	if text := fmt.Sprint(shown, log.String()); strings.Contains(strings.ToLower(text), strings.ToLower(secret)) {
 		t.Errorf("the secret is shown: %s", text)
 	}
 	if files := enginetest.FilesContaining(t, f.Dir, secret); len(files) > 0 {
 		t.Errorf("the secret is in %v", files)
+	}
+}
+
+func TestModel_logHasTheReasonWithoutTheInput(t *testing.T) {
+	t.Parallel()
+	log := new(lockedBuffer)
+	f := openGranted(t, engine.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	f.provider.Fail(modeltest.Failure{Status: http.StatusBadRequest, Message: "org-7 may not embed 'Zoltan is ill'"})
+	forUser := f.Fails(alice, fault.InvalidParameter, "SELECT EMBED('mini', $1)", "Zoltan is ill")
+	f.contains(forUser, "model mini refused the request; the server's log has the reason")
+	f.Close()
+	f.contains(log.String(), "org-7 may not embed '[...] is [...]'")
+	if strings.Contains(log.String(), "Zoltan") {
+		t.Errorf("the log has the user's text: %s", log)
 	}
 }
 
