@@ -109,10 +109,11 @@ var errorTextSearch = regexp.MustCompile(
 
 // errorTextReaders are the folders that may search such messages, each with the errors' source.
 var errorTextReaders = map[string]string{
-	"internal/outbound/modelapi": "the providers of models",
-	"internal/records/wal":       "Pebble",
-	"sql/internal/syntax":        "Vitess",
-	"store/pebblekv":             "Pebble",
+	"core/internal/integrations/model": "the providers of models",
+	"internal/outbound/modelapi":       "the providers of models",
+	"internal/records/wal":             "Pebble",
+	"sql/internal/syntax":              "Vitess",
+	"store/pebblekv":                   "Pebble",
 }
 
 func errorText(f *File) (found []Finding) {

@@ -32,8 +32,8 @@ var refusals = map[modelapi.Kind]struct {
 // The refusals that only ALTER MODEL can fix. Only the beginning of a message counts, since the
 // rest may quote a user's text. failure_test.go shows which provider uses which wording.
 var (
-	unknownModelCode = regexp.MustCompile(`^(model_not_found|model_decommissioned|DeploymentNotFound)$`)
-	unknownModelText = regexp.MustCompile(`^(Invalid model: |Model Not Exist|\S+ is not a valid model)`)
+	unknownModelCode = regexp.MustCompile(`^(model_(not_found|decommissioned)|DeploymentNotFound)$`)
+	unknownModelText = regexp.MustCompile(`^(Invalid model:|Model Not Exist|\S+ is not a valid model)`)
 	toolsRefusedText = regexp.MustCompile(`^Function tools with reasoning_effort are not supported`)
 )
 
