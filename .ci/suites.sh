@@ -13,7 +13,7 @@ system="$servers $sampled upgrade-old"
 packages='mysqld go-packages short-bucket emulators test-release short-bench official duckdb site
     sdk test-console example providers nextjs mysql-clients python native-packages'
 all="verify lint-clients test $system $packages
-    test-six-nodes mysql-clients-oracle mysql-suites real-model moving verify-uploads
+    test-six-nodes mysql-clients-oracle mysql-suites model-names real-model moving verify-uploads
     crash-files crash-flows fuzz noisy greedy recovery slow-bucket soak"
 
 # required_programs SUITE prints the programs without which a suite is skipped.
@@ -24,7 +24,7 @@ required_programs() {
     official) echo cargo ;;
     native-packages) echo xz ;;
     lint-clients | recovery) echo python3 npm ;;
-    python | smoke-python | smoke-mysql | site | mysql-suites) echo python3 ;;
+    python | smoke-python | smoke-mysql | site | mysql-suites | model-names) echo python3 ;;
     real-model) echo python3 micromamba ;;
     sdk | smoke-typescript | duckdb | emulators | verify-uploads) echo node npm ;;
     test-console | smoke-browser | example | providers | nextjs | test-six-nodes) echo node npm chromium ;;

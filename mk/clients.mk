@@ -43,7 +43,7 @@ example: build examples/team-chat/node_modules ## play the examples chat and tea
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm run test:schema
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/assistant.test.mjs \
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/*.test.mjs \
 	    tests/clients/templates/react.test.mjs tests/clients/templates/guide.test.mjs
 
 templates: build sdk-build ## check the templates' types, migrations and rules; KALAM_REWRITE=1 generates their files again (needs Node 20 and npm)
@@ -66,7 +66,7 @@ lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_
 lint-python: python-tools
 	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
 	    $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy
-	cd sdk/python && f=../../tests/bench/recovery.py && $(PYTHON)/ruff check --config pyproject.toml $$f && \
+	cd sdk/python && f='../../tests/bench/recovery.py ../../tests/clients/modelnames/check.py' && $(PYTHON)/ruff check --config pyproject.toml $$f && \
 	    $(PYTHON)/ruff format --check --config pyproject.toml $$f && \
 	    MYPYPATH=src $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy $$f
 
@@ -84,6 +84,15 @@ smoke-browser: build console/node_modules ## open the console's pages in Chromiu
 real-model: build $(GOTESTSUM) ## run the assistant template with llama.cpp, Ollama and small models, which it downloads (needs micromamba, and Python with venv)
 	@.ci/cached real-model 'cat tests/clients/realmodel/install' 'tests/clients/realmodel/install "$$OUT"'
 	@KALAM_TEST_MODELS=$(CURDIR)/.cache/real-model $(call gotest,$@,testname) -count=1 ./tests/clients/realmodel
+
+# The SDKs are not cached, because only the newest ones have the latest announcements.
+model-names: python-tools ## check the models of docs/data/model-providers.md against the providers' newest SDKs (needs Python 3.11 with venv)
+	rm -rf $(BIN)/model-sdks
+	$(PYTHON)/pip install -q --no-compile --no-deps --disable-pip-version-check --target $(BIN)/model-sdks openai anthropic google-genai
+	$(PYTHON)/python tests/clients/modelnames/check.py docs/data/model-providers.md $(BIN)/model-sdks
+
+rename-model: ## replace the model FROM= with TO= in the templates, examples, guides and their tests
+	@tests/clients/modelnames/rename '$(FROM)' '$(TO)'
 
 SITE_TOOLS := .cache/site/bin
 site: lint-site ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.11 with venv)

@@ -14,7 +14,7 @@ const port = Number(env.KALAM_PORT ?? 8090);
 const appOrigin = `http://localhost:${listen.port}`;
 const model = {
   url: env.OPENAI_BASE_URL || (await startStandIn()),
-  name: env.OPENAI_MODEL || "gpt-4o-mini",
+  name: env.OPENAI_MODEL || "gpt-6-luna",
   key: env.OPENAI_API_KEY || "no-key-needed",
 };
 
