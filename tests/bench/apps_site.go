@@ -75,8 +75,13 @@ var origin = regexp.MustCompile(`https?://[^/']+`)
 
 var streamInterval = regexp.MustCompile(`,\s*stream_interval = '\w+'`)
 
-// adapt removes an option from an app's flows if the release does not have it.
+var featuresAfter05 = strings.NewReplacer(" WITH REASONING", "", "STEP.reply.cached_tokens", "0")
+
+// adapt removes features from an app's flows if the release does not have them.
 func (r *appRelease) adapt(sql []byte) string {
+	if r.binary == r.former {
+		sql = []byte(featuresAfter05.Replace(string(sql)))
+	}
 	if r.fixedPieces {
 		sql = streamInterval.ReplaceAll(sql, nil)
 	}

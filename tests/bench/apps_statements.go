@@ -35,7 +35,8 @@ const (
 // The assistant's statements.
 const (
 	turnsSQL = "select `id`, `chat`, `question`, `file`, `answer`, `parts`, `state`, `problem`, " +
-		"`stopping`, `cost`, `label`, `undone` from `turns` where `chat` = ? order by `id` asc"
+		"`stopping`, `cost`, `label`, `undone`, `redoes` from `turns` where `chat` = ? " +
+		"order by `id` asc"
 	chatsSQL      = "select * from `chats` order by `asked_at` desc limit ?"
 	chatTitleSQL  = "select * from `chats` where `id` = ?"
 	walletSQL     = "select `id`, `credits` from `wallet`"

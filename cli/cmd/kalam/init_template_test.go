@@ -44,8 +44,8 @@ func TestKalam_init_template(t *testing.T) {
 	if size := len(read(t, filepath.Join(dir, "AGENTS.md"))); size == 0 || size > 15_000 {
 		t.Errorf("AGENTS.md has %d bytes, want at most 15,000", size)
 	}
-	if lines := strings.Count(read(t, filepath.Join(dir, "schema.sql")), "\n"); lines > 150 {
-		t.Errorf("the schema has %d lines, want at most 150", lines)
+	if lines := strings.Count(read(t, filepath.Join(dir, "schema.sql")), "\n"); lines > 180 {
+		t.Errorf("the schema has %d lines, want at most 180", lines)
 	}
 	if info, err := os.Stat(filepath.Join(dir, ".env")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("only its owner should be able to read .env: %v, %v", info, err)

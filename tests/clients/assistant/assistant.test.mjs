@@ -11,6 +11,8 @@ import { Project } from "../templates/project.mjs";
 import { startBrowser } from "./page.mjs";
 import { apiKey, startProvider } from "./provider.mjs";
 
+const withoutMemories = (text) => text.split("\n\nMemories")[0];
+
 test("the assistant template", { skip: noBrowser }, async (t) => {
   /** Runs a subtest. Each continues from the previous one, so the first failure ends the test. */
   async function step(name, body) {
@@ -58,7 +60,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     edit("schema.sql", "Be brief.", "Be kind.");
     await dev.prints(/answer/);
     const call = await ask(guest, "Hello");
-    assert.match(call.body.messages[0].content, /Be kind/);
+    assert.match(call.body.instructions, /Be kind/);
     call.finish("Welcome.");
     await guest.sees("Welcome.");
   });
@@ -135,24 +137,88 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await guest.sees("Nothing found.");
   });
 
+  await step("reasoning streams, and collapses when the answer begins", async () => {
+    await guest.enter("New chat");
+    const call = await ask(guest, "Is 91 prime?");
+    call.think("Seven times ");
+    await guest.shows(".reasoning[open] p", ["Seven times"]);
+    call.think("thirteen.");
+    await guest.shows(".reasoning[open] p", ["Seven times thirteen."]);
+    await guest.check("reasoning");
+    call.send("No");
+    await guest.shows(".answer > *", ["Reasoning", "No"]);
+    call.finish(", it is not.");
+    await guest.sees("1 credit");
+    await guest.shows(".answer > *", ["Reasoning", "No, it is not."]);
+    await guest.page.getByText("Reasoning").click();
+    await guest.shows(".reasoning[open] p", ["Seven times thirteen."]);
+  });
+
+  await step("a failed regenerate or edit keeps the old answer, until one succeeds", async () => {
+    await guest.press("Regenerate");
+    const call = await provider.nextCall();
+    await guest.shows("article[aria-busy=false]", []);
+    call.refuse();
+    await guest.sees("The earlier answer was kept.");
+    await guest.sees("No, it is not.");
+    await guest.press("Edit question", 0);
+    await guest.type("Edited question", "Is 97 prime?");
+    await guest.press("Ask again");
+    (await provider.nextCall()).refuse();
+    await guest.shows("article[aria-busy=false] .question", ["Is 91 prime?", "Is 97 prime?"]);
+    await guest.sees("No, it is not.");
+    await guest.press("Regenerate");
+    const again = await provider.nextCall();
+    assert.deepEqual(again.texts.map(withoutMemories), ["Is 97 prime?"]);
+    again.finish("Yes.");
+    await guest.shows("article[aria-busy=false] .answer", ["Yes."]);
+  });
+
+  await step("a long question survives a reload, and is answered while another chat waits for an approval", async () => {
+    (await ask(guest, "Delete the milk")).use("delete_note", ["Milk"]);
+    await guest.sees("Delete note?");
+    await guest.enter("New chat");
+    const question = "Sum this up. ".repeat(4000).trim();
+    await guest.type("Question", question);
+    await guest.page.reload();
+    await guest.press("Send");
+    const call = await provider.nextCall();
+    assert.ok(call.texts[0].startsWith(question));
+    call.finish("It repeats.");
+    await guest.sees("1 credit");
+    await guest.check("long");
+    await guest.enter("Is 97 prime?");
+    await guest.press("Deny");
+    (await provider.nextCall()).finish("I left it.");
+    await guest.shows("article[aria-busy=false] .question", ["Is 97 prime?", "Delete the milk"]);
+  });
+
   await step("a file's content decides its type, and a large photo is shrunk", async () => {
     for (const content of ["", "\0\0\0\x18ftypheic"]) {
       await guest.attach("photo.jpg", "image/jpeg", Buffer.from(content));
       await guest.say("Look");
       await guest.sees("Please attach a PNG");
     }
+    for (const content of [Buffer.from("Größe", "latin1"), Buffer.from("\uFEFFOats", "utf16le")]) {
+      await guest.attach("old.txt", "text/plain", content);
+      await guest.say("Look");
+      await guest.sees("Please save the text file as UTF-8");
+    }
     for (const [name, type, content, sent] of [
       ["pdf.png", "image/png", Buffer.from("%PDF-1.4\n%%EOF\n"), /application\/pdf/],
       ["list.txt", "text/plain", Buffer.from("Oats"), /Oats/],
+      ["notes.md", "", Buffer.from("# Barley"), /# Barley/],
+      ["prices.csv", "application/vnd.ms-excel", Buffer.from("Rye,2"), /Rye,2/],
+      ["main.ts", "video/mp2t", Buffer.from("let größe = 1;"), /let größe/],
       ["broken.gif", "image/gif", Buffer.from("GIF89a"), /image\/gif/],
       ["large.jpg", "image/jpeg", Buffer.concat([await guest.page.screenshot({ type: "jpeg" })], 5_100_000), /image\/jpeg/],
     ]) {
       await guest.attach(name, type, content);
       const call = await ask(guest, `Read ${name}`);
-      assert.match(JSON.stringify(call.body.messages.at(-1)), sent);
+      assert.match(JSON.stringify(call.body.input.at(-1)), sent);
       call.finish("Read.");
     }
-    await guest.shows("a.file", ["pdf.png", "list.txt", "broken.gif"]);
+    await guest.shows("a.file", ["pdf.png", "list.txt", "notes.md", "prices.csv", "main.ts", "broken.gif"]);
     await guest.page.close();
     await dev.stop();
   });
@@ -205,7 +271,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.enter("New chat");
     const first = await ask(ana, "Remind me to buy milk");
     assert.deepEqual(first.texts, ["Remind me to buy milk"]);
-    assert.deepEqual(first.body.tools.map((tool) => tool.function.name), ["add_note", "list_notes", "delete_note"]);
+    assert.deepEqual(first.body.tools.map((tool) => tool.name), ["add_note", "list_notes", "delete_note"]);
     first.send("One moment.");
     first.use("add_note", ["Buy milk"], 4000);
     (await provider.nextCall()).send("The first try");
@@ -228,7 +294,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
 
   await step("a call that is denied or stopped changes nothing", async () => {
     const call = await ask(ana, "Delete that");
-    assert.match(JSON.stringify(call.body.messages), /add_note.*Buy milk/);
+    assert.match(JSON.stringify(call.body.input), /add_note.*Buy milk/);
     call.use("delete_note", ["Buy milk"]);
     await ana.press("Deny");
     (await provider.nextCall()).finish("I left it.");
@@ -284,7 +350,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("regenerate and edit replace turns, and refund nothing", async () => {
     await ana.press("Regenerate");
     const again = await provider.nextCall();
-    assert.deepEqual(again.texts, ["Tell a story"]);
+    assert.deepEqual(again.texts.map(withoutMemories), ["Tell a story"]);
     again.finish("The end.");
     await ana.shows(".answer", ["The end."]);
     (await ask(ana, "Another one")).finish("No more.");
@@ -294,7 +360,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await ana.check("edit");
     await ana.press("Ask again");
     const edited = await provider.nextCall();
-    assert.deepEqual(edited.texts, ["Split a bill in JavaScript"]);
+    assert.deepEqual(edited.texts.map(withoutMemories), ["Split a bill in JavaScript"]);
     edited.finish(`Add up the prices with \`reduce\`, and divide:\n\n~~~js\n${code}\n~~~`);
     await ana.shows(".question", ["Split a bill in JavaScript"]);
     await ana.hasChats("Split a bill in JavaScript", "Remind me to buy milk", tulips);
@@ -345,7 +411,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("pictures and PDFs reach the model, and are deleted with their chat", async () => {
     const picture = readFileSync(join(import.meta.dirname, "../../../examples/team-chat/scripts/dashboard.png"));
     const pdf = Buffer.from("%PDF-1.4\n%%EOF\n");
-    const hasFile = (call, bytes) => assert.ok(JSON.stringify(call.body.messages.at(-1)).includes(bytes.toString("base64")));
+    const hasFile = (call, bytes) => assert.ok(JSON.stringify(call.body.input.at(-1)).includes(bytes.toString("base64")));
     await ana.enter("New chat");
     await ana.attach("all.zip", "application/zip", Buffer.from("PK\x03\x04"));
     await ana.say("What is this?");
@@ -401,8 +467,8 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await noRows("SELECT id FROM app.*.turns WHERE meaning IS NULL");
     await ana.enter("New chat");
     const call = await ask(ana, "Which flowers should I get?");
-    assert.match(call.body.messages[0].content, /tulips/);
-    assert.doesNotMatch(call.body.messages[0].content, /milk/);
+    assert.match(call.texts[0], /^Which flowers should I get\?\s+Memories.*tulips/);
+    assert.doesNotMatch(call.texts[0], /milk/);
     call.finish("Yellow ones.");
     await ana.hasCredits(74);
 
@@ -419,7 +485,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
       const deleted = await server.rows(`SELECT * FROM app."${owner}".${table} WHERE _deleted`);
       assert.ok(deleted.length > 0, table);
       if (table === "chats") assert.doesNotMatch(JSON.stringify(deleted), /What is this/);
-      assert.doesNotMatch(JSON.stringify(deleted), /tulips|Good to|A chart|And this/, table);
+      assert.doesNotMatch(JSON.stringify(deleted), /tulips|Good to|A chart|And this|No idea|a story|Once upon/, table);
     }
     assert.deepEqual(await ana.page.evaluate(() => indexedDB.databases()), []);
     const later = await ask(ana, "Which flowers again?");
@@ -447,7 +513,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     mobile = await open(server.url, { viewport: phone, isMobile: true, hasTouch: true });
     await mobile.hasCredits(100);
     const call = await ask(mobile, "Any <b>flowers</b>?");
-    assert.deepEqual(call.body.messages.map(({ content }) => content), ["You are a helpful assistant. Be brief.", "Any <b>flowers</b>?"]);
+    assert.deepEqual([call.body.instructions, ...call.texts], ["You are a helpful assistant. Be brief.", "Any <b>flowers</b>?"]);
     call.finish("Only for Ben.");
     await mobile.hasCredits(99);
     await mobile.shows(".answer, aside label", ["Only for Ben."]);
@@ -494,7 +560,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     const credits = async () => (await db.query("SELECT credits FROM wallet")).rows[0]?.credits;
     const ways = [(text) => db.call("app.send", [text, 1, null, 0]), (text) => db.call("app.ask", [text])];
     await db.call("app.open_wallet");
-    await assert.rejects(ways[0]("x".repeat(2001)), /Please shorten the question/);
+    await assert.rejects(ways[0]("x".repeat(100_001)), /Please shorten the question/);
     const results = await Promise.allSettled(Array.from({ length: 8 }, (_, i) => ways[i % 2]("At once")));
     assert.deepEqual(results.map((result) => result.reason?.code).sort(), [...Array(7).fill("RAISED"), undefined]);
     const call = await provider.nextCall();
@@ -508,7 +574,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     }
     await db.call("app.open_wallet");
     assert.equal(await credits(), 95);
-    call.use("add_note", ["A failure after a tool call is not free"], 480_000); // the daily limit refuses the next request
+    call.use("add_note", ["A failure after a tool call is not free"], 525_000, 50_000); // the daily limit refuses the next request
     await until(async () => (await credits()) === 3, "the charge");
     await db.query("DELETE FROM turns");
     for (const way of ways) await assert.rejects(way("One more"), /needs 5 credits/);
@@ -536,8 +602,8 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   });
 
   await step("a turn that expires is refunded if its run was cancelled, and otherwise charged", async () => {
-    const expire = project.read("schema.sql").match(/FLOW app.expire [^]*?false\)/)[0];
-    await server.sql(`CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);
+    const expire = project.read("schema.sql").match(/FLOW expire [^]*?false\)/)[0];
+    await server.sql(`USE app; CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);
     await server.sql("ALTER FLOW app.expire PAUSE");
     await ask(ana, "This one is cancelled");
     await ana.hasCredits(66);
@@ -568,7 +634,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   await step("an empty or cut answer says so, and its question is not asked again", async () => {
     (await ask(ana, "Add milk")).finish("\n");
     await ana.sees("The model wrote no text.");
-    (await ask(ana, "Make a table")).finish("| a |\n|---|\n| b |", 4000, "length"); // all of max_tokens
+    (await ask(ana, "Make a table")).finish("| a |\n|---|\n| b |", 4000, "max_output_tokens");
     await ana.sees("The answer was cut short.");
     await ana.shows(".answer td", ["b"]);
     const call = await ask(ana, "Go on");

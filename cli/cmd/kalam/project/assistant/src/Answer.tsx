@@ -1,6 +1,6 @@
 import { KalamError } from "@kalamdb/client";
 import { useSmoothText } from "@kalamdb/client/react";
-import { ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
+import { Brain, ChevronRight, ShieldQuestion, Wrench } from "lucide-react";
 import { useEffect, useState } from "react";
 import { db } from "./db";
 import { Markdown } from "./Markdown";
@@ -10,7 +10,7 @@ import { useAction } from "./ui/useAction";
 
 /** The members of the AI SDK's message parts that this page shows. */
 type Part = {
-  type: string; // such as "text" or "tool-add_note"
+  type: string; // such as "text", "reasoning" or "tool-add_note"
   text?: string;
   state?: string;
   input?: unknown; // a string if the model wrote invalid JSON
@@ -19,23 +19,38 @@ type Part = {
   approval?: { id: string };
 };
 
+// Reasoning has no text if the provider sends it only in encrypted form.
+const isVisible = ({ type, text }: Part) => type === "text" || type.startsWith("tool-") || (type === "reasoning" && !!text?.trim());
+
 export function Answer({ turn }: { turn: TurnRow }) {
   const active = turn.state === "pending" && !turn.stopping;
   const answer = useSmoothText(turn.answer, active);
-  const stored = ((turn.parts ?? []) as Part[]).filter(({ type }) => type === "text" || type.startsWith("tool-"));
+  const stored = ((turn.parts ?? []) as Part[]).filter(isVisible);
   // The text that is still streaming is in `answer`, and not yet in `parts`.
   const finished = stored.filter(({ type }) => type === "text").map(({ text }) => text).join("\n\n");
   const streaming = answer.startsWith(finished) ? answer.slice(finished.length) : "";
   const parts: Part[] = [...stored, { type: "text", text: streaming }];
+  const progress = `${stored.length} ${stored.at(-1)?.text?.length} ${turn.answer.length}`;
   return (
     <div className="answer">
       {parts.map((part, i) => {
         if (part.type === "text") return part.text?.trim() && <Markdown key={i} text={part.text} />;
+        if (part.type === "reasoning") return <Reasoning key={i} text={part.text ?? ""} streaming={active && part.state === "streaming"} />;
         if (active && part.state === "approval-requested") return <Approval key={part.approval?.id} part={part} />;
         return <ToolCall key={i} part={part} active={active} />;
       })}
-      {active && !stored.some(({ state }) => state === "approval-requested") && <Delay key={`${stored.length} ${turn.answer.length}`} />}
+      {active && !stored.some(({ state }) => state === "approval-requested") && <Delay key={progress} />}
     </div>
+  );
+}
+
+/** It is open while the model thinks, and collapses afterwards. */
+function Reasoning({ text, streaming }: { text: string; streaming: boolean }) {
+  return (
+    <details className="reasoning" open={streaming}>
+      <summary><Brain /><span>{streaming ? "Thinking…" : "Reasoning"}</span><ChevronRight /></summary>
+      <Markdown text={text} />
+    </details>
   );
 }
 
@@ -46,7 +61,7 @@ function Delay() {
     const timer = setTimeout(() => setLate(true), 15_000);
     return () => clearTimeout(timer);
   }, []);
-  return late && <p className="notice">This is taking longer than usual. The provider may be busy. You can wait, or stop the answer.</p>;
+  return late && <p className="notice">This is taking longer than usual. The model may be thinking, or the provider busy. You can wait, or stop the answer.</p>;
 }
 
 const inputs = ({ input }: Part) => Object.entries(typeof input === "string" ? { input } : input ?? {});

@@ -5,7 +5,7 @@ import type { TurnRow } from "./turns";
 import { IconButton } from "./ui/IconButton";
 import { Problem } from "./ui/Problem";
 import { useAction } from "./ui/useAction";
-import { fileTypes, upload } from "./upload";
+import { upload } from "./upload";
 import { useDraft } from "./useDraft";
 
 async function ask(chat: string, prompt: string, file?: File) {
@@ -55,7 +55,7 @@ export function Composer({ chat, pending }: { chat: string; pending?: TurnRow })
         </div>
       )}
       <div className="composer">
-        <input ref={picker} type="file" hidden accept={fileTypes.join()} value="" onChange={(event) => setFile(event.target.files?.[0])} />
+        <input ref={picker} type="file" hidden value="" onChange={(event) => setFile(event.target.files?.[0])} />
         <IconButton icon={Paperclip} label="Attach a file" disabled={busy} onClick={() => picker.current?.click()} />
         <textarea
           aria-label="Question"

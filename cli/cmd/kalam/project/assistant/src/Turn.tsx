@@ -11,19 +11,33 @@ import { IconButton } from "./ui/IconButton";
 import { Problem } from "./ui/Problem";
 import { useAction } from "./ui/useAction";
 
-export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; last: boolean; busy: boolean }) {
+interface Props {
+  turn: TurnRow;
+  last: boolean;
+  busy: boolean;
+  kept: number; // how many earlier turns this one has not replaced yet; asking again replaces them too
+}
+
+export const Turn = memo(function Turn({ turn, last, busy, kept }: Props) {
   const { id, chat, question, file, answer, state, cost, label, undone } = turn;
   const [dialog, setDialog] = useState<"edit" | "regenerate" | "forget">();
   const action = useAction();
   const close = () => setDialog(undefined);
-  const replace = (prompt: string) => call("app.send", { prompt, chat_id: chat, attachment: file, replaces: id }).execute();
+  const long = question.length > 2000;
+  const replaces = kept > 0 ? turn.redoes : id;
+  const replace = (prompt: string) => call("app.send", { prompt, chat_id: chat, attachment: file, replaces }).execute();
   const regenerate = () => (label && !undone ? setDialog("regenerate") : action.run(() => replace(question)));
   return (
     <article id={`turn-${id}`} aria-busy={state === "pending"}>
       {file && <Attachment id={file} />}
-      <p className="question" dir="auto">{question}</p>
+      <p className={long ? "question long" : "question"} tabIndex={long ? 0 : undefined} dir="auto">{question}</p>
       <Answer turn={turn} />
       <Outcome {...turn} />
+      {kept > 0 && state !== "pending" && (
+        <p className="notice">
+          {kept === 1 ? "The earlier answer was kept. Asking again replaces it." : `The ${kept} earlier answers were kept. Asking again replaces them.`}
+        </p>
+      )}
       {label && <Changes turn={id} label={label} undone={undone} />}
       {state !== "pending" && (
         <footer>
@@ -38,7 +52,7 @@ export const Turn = memo(function Turn({ turn, last, busy }: { turn: TurnRow; la
       {dialog === "edit" && (
         <Dialog title="Edit the question" action="Ask again" onSubmit={(field) => replace(field("question").trim() || question)} onClose={close}>
           <textarea name="question" aria-label="Edited question" required rows={4} defaultValue={question} />
-          <p>This replaces the answer{last ? "" : " and the rest of the chat"}. Any changes to your notes stay.</p>
+          <p>This replaces the answer{last ? "" : " and the rest of the chat"}{kept > 0 && " and what was kept before it"}. Any changes to your notes stay.</p>
         </Dialog>
       )}
       {dialog === "regenerate" && (

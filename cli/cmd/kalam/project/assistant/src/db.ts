@@ -20,6 +20,6 @@ export async function forget(column: "id" | "chat", value: string) {
     await q.deleteFrom("turns").where(column, "=", value).execute();
   } catch (cause) {
     if (!(cause instanceof KalamError && cause.code === "PERMISSION_DENIED")) throw cause;
-    throw new Error("Please wait for the answer in your latest chat, or stop it.", { cause });
+    throw new Error("Another answer has just begun. Please wait for it, or stop it, and try again.", { cause });
   }
 }

@@ -51,7 +51,7 @@ export interface Turns {
   id: string;
   /** BIGINT */
   chat: string;
-  /** VARCHAR(2000) */
+  /** TEXT */
   question: string;
   /** FILE */
   file: string | null;
@@ -67,12 +67,16 @@ export interface Turns {
   stopping: boolean;
   /** INT */
   cost: number;
+  /** TEXT */
+  excerpt: string | null;
   /** EMBEDDING(384) */
   meaning: number[] | null;
   /** VARCHAR(128) */
   label: string | null;
   /** BOOLEAN */
   undone: boolean;
+  /** BIGINT */
+  redoes: string | null;
 }
 
 /** Values for inserting a row into app.turns */
@@ -81,7 +85,7 @@ export interface NewTurns {
   id?: string | number | bigint;
   /** BIGINT */
   chat: string | number | bigint;
-  /** VARCHAR(2000) */
+  /** TEXT */
   question: string;
   /** FILE */
   file?: string | null;
@@ -97,12 +101,16 @@ export interface NewTurns {
   stopping?: boolean;
   /** INT */
   cost: number;
+  /** TEXT */
+  excerpt?: string | null;
   /** EMBEDDING(384) */
   meaning?: number[] | null;
   /** VARCHAR(128) */
   label?: string | null;
   /** BOOLEAN DEFAULT 'false' */
   undone?: boolean;
+  /** BIGINT */
+  redoes?: string | number | bigint | null;
 }
 
 /** A row of app.wallet */
@@ -153,7 +161,7 @@ export interface Database<_Int64 = string> {
     id: ColumnType<_Int64, string | number | bigint | undefined, string | number | bigint>;
     /** BIGINT */
     chat: ColumnType<_Int64, string | number | bigint, string | number | bigint>;
-    /** VARCHAR(2000) */
+    /** TEXT */
     question: ColumnType<string, string, string>;
     /** FILE */
     file: ColumnType<string | null, string | null, string | null>;
@@ -169,12 +177,16 @@ export interface Database<_Int64 = string> {
     stopping: ColumnType<boolean, boolean | undefined, boolean>;
     /** INT */
     cost: ColumnType<number, number, number>;
+    /** TEXT */
+    excerpt: ColumnType<string | null, never, never>;
     /** EMBEDDING(384) */
     meaning: ColumnType<number[] | null, never, never>;
     /** VARCHAR(128) */
     label: ColumnType<string | null, string | null, string | null>;
     /** BOOLEAN */
     undone: ColumnType<boolean, boolean | undefined, boolean>;
+    /** BIGINT */
+    redoes: ColumnType<_Int64 | null, string | number | bigint | null, string | number | bigint | null>;
   };
   turns: Database<_Int64>["app.turns"];
   "app/user.turns": Database<_Int64>["app.turns"];
@@ -351,7 +363,7 @@ export const schema = {
     "app.turns": {
       id: "BIGINT NOT NULL",
       chat: "BIGINT NOT NULL",
-      question: "VARCHAR(2000) NOT NULL",
+      question: "TEXT NOT NULL",
       file: "FILE",
       answer: "TEXT NOT NULL",
       parts: "JSON",
@@ -359,9 +371,11 @@ export const schema = {
       problem: "VARCHAR(64)",
       stopping: "BOOLEAN NOT NULL",
       cost: "INT NOT NULL",
+      excerpt: "TEXT",
       meaning: "EMBEDDING(384)",
       label: "VARCHAR(128)",
       undone: "BOOLEAN NOT NULL",
+      redoes: "BIGINT",
     },
     "app.wallet": {
       id: "INT NOT NULL",
@@ -370,7 +384,7 @@ export const schema = {
   },
   procedures: {
     "app.add_note": "note TEXT",
-    "app.ask": "prompt VARCHAR(2000)",
+    "app.ask": "prompt VARCHAR(100000)",
     "app.delete_note": "note TEXT",
     "app.erase": "turn BIGINT, chat_id BIGINT",
     "app.list_notes": "",

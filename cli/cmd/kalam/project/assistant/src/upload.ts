@@ -1,6 +1,7 @@
 import { db } from "./db";
 
 const maxBytes = 5_000_000;
+const maxTextBytes = 100_000;
 const signatures = {
   "image/png": /^\x89PNG/,
   "image/jpeg": /^\xff\xd8\xff/,
@@ -9,15 +10,20 @@ const signatures = {
   "application/pdf": /^%PDF-/,
 };
 
-export const fileTypes = [...Object.keys(signatures), "text/plain"];
-
-/** Finds the type from the content, because the name may be wrong. */
+/** Finds the type from the content. Browsers guess it from the name, and take a .ts file for a video. */
 async function typeOf(file: File) {
   const start = String.fromCharCode(...new Uint8Array(await file.slice(0, 12).arrayBuffer()));
   for (const [type, signature] of Object.entries(signatures)) if (signature.test(start)) return type;
-  if (!start || !file.type.startsWith("text/")) throw new Error("Please attach a PNG, JPEG, GIF, WebP, PDF or text file.");
-  if (file.size > 100_000) throw new Error("Please attach a text file of at most 100 kB.");
-  if (/^\xff\xfe|^\xfe\xff/.test(start) || /[\0\uFFFD]/.test(await file.text())) throw new Error("Please save the text file as UTF-8.");
+  const bytes = new Uint8Array(await file.slice(0, maxTextBytes).arrayBuffer());
+  const utf16 = /^\xff\xfe|^\xfe\xff/.test(start);
+  const binary = !utf16 && bytes.some((byte) => byte < 7); // control codes that no text has
+  if (!start || binary) throw new Error("Please attach a PNG, JPEG, GIF, WebP, PDF or text file.");
+  if (file.size > maxTextBytes) throw new Error("Please attach a text file of at most 100 kB.");
+  try {
+    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch (cause) {
+    throw new Error("Please save the text file as UTF-8.", { cause });
+  }
   return "text/plain";
 }
 

@@ -14,7 +14,11 @@ export function useDraft(chat: string) {
   const [texts, setTexts] = useState<Record<string, string>>(() => JSON.parse(sessionStorage.getItem(key) ?? "{}"));
   const [files, setFiles] = useState<Record<string, File | undefined>>({});
   useEffect(() => {
-    sessionStorage.setItem(key, JSON.stringify(texts, (_, text) => (typeof text === "string" ? text.slice(0, 10_000) : text)));
+    try {
+      sessionStorage.setItem(key, JSON.stringify(texts));
+    } catch (error) { // they exceed the browser's quota of some megabytes
+      console.warn("The latest drafts won't survive a reload.", error);
+    }
   }, [key, texts]);
   useEffect(() => {
     // A file does not survive a reload, so the browser asks first.
