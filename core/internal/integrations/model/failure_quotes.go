@@ -70,10 +70,12 @@ func (h *Handle) loggedMessage(e *modelapi.Error) string {
 	return h.withoutQuotes(e.Message, nil, false)
 }
 
-// noteEmbedFailure prepares the log's message while the texts are at hand.
+// noteEmbedFailure prepares the log's message while the texts are at hand. It also compares those
+// of the handle's few earlier failures, since a gateway may repeat its last error for a probe.
 func (h *Handle) noteEmbedFailure(err error, texts []string) {
 	if e, ok := errors.AsType[*modelapi.Error](err); ok && e.Err == nil {
-		h.lastFailure = loggedFailure{e, h.withoutQuotes(e.Message, texts, true)}
+		h.failedTexts = slices.Concat(h.failedTexts, texts)
+		h.lastFailure = loggedFailure{e, h.withoutQuotes(e.Message, h.failedTexts, true)}
 	}
 }
 

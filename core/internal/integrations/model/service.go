@@ -122,6 +122,7 @@ type Handle struct {
 	charged int // calls for which no request has been made yet
 
 	lastFailure loggedFailure
+	failedTexts []string // of the failed requests for embeddings
 }
 
 // Open looks a model up, and checks that the caller may execute it and that it can be called.
