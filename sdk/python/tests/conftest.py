@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from chat import Chat, example
 from clients import Connect, new_client
 from harness import PASSWORD, PATIENCE, Server, unique
 from kalamdb import AsyncClient, Client
@@ -70,3 +71,24 @@ async def connect(kind: str) -> AsyncIterator[Connect]:
 def db(server: Server, connect: Connect, user: str, namespace: str) -> AsyncClient:
     """A client of each kind for `user`, in the test's namespace."""
     return connect(server.url, user=user, namespace=namespace)
+
+
+@pytest.fixture(scope="session")
+def chat_account(server: Server, root: Client) -> str:
+    """The account of a chat route. It also creates the tables in the guide."""
+    root.exec(example("schema.sql", "ai-sdk.md") + example("groups.sql", "ai-sdk.md"))
+    return server.create_user("service")
+
+
+@pytest.fixture
+async def chat(server: Server, root: Client, chat_account: str, kind: str) -> AsyncIterator[Chat]:
+    """The chat of a new user, whose route has a client of each kind."""
+    user = unique("user")
+    root.query(f"CREATE USER '{user}' WITH API KEY ROLE user")
+    async with server.async_client(chat_account) as awaiting:
+        with server.client(chat_account) as blocking:
+            route = awaiting if kind == "async" else blocking
+            chat = Chat(route.as_user(user), root.as_user(user), "ai.messages")
+            yield chat
+            chat.stop()
+    assert chat.errors == []

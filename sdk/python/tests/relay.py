@@ -18,6 +18,8 @@ class Relay:
         self.cut_after: int | None = None
         """Cuts the connections once, when the server has sent this many more bytes."""
         self.cuts = 0
+        self.received = 0
+        """The bytes that the server has sent."""
 
     async def __aenter__(self) -> Self:
         # An idle client doesn't answer a TLS shutdown, and the default is to wait 30 seconds.
@@ -68,5 +70,6 @@ class Relay:
                         self.cut()
                         return
                     self.cut_after -= len(data)
+                self.received += len(data) if from_server else 0
                 target.write(data)
                 await target.drain()

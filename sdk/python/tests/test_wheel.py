@@ -6,9 +6,9 @@ from pathlib import Path
 from harness import PASSWORD, REPOSITORY, Server
 
 PROGRAM = """
-import sys, kalamdb
+import sys, kalamdb, kalamdb.ai
 assert kalamdb.__file__.startswith(sys.argv[1]), kalamdb.__file__
-assert not {"agents", "langgraph"} & set(sys.modules)
+assert not {"agents", "langgraph", "pydantic_ai"} & set(sys.modules)
 with kalamdb.Client(sys.argv[2], user="root", password=sys.argv[3]) as db:
     assert db.query("SELECT 1 AS n").rows == [{"n": 1}]
 """

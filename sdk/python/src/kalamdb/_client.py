@@ -272,7 +272,9 @@ class AsyncClient(_BaseClient):
 def blocking_view(client: _BaseClient) -> AsyncClient:
     """Return an AsyncClient for the same login and owner whose coroutines suit run_blocking."""
     view = AsyncClient.__new__(AsyncClient)
-    view._transport = replace(client._transport, runtime=client._transport.endpoint.blocking)
+    view._transport = transport = client._transport
+    if not isinstance(client, Client):
+        view._transport = replace(transport, runtime=transport.endpoint.blocking)
     return view
 
 

@@ -1,0 +1,70 @@
+"""Prepares a chat's messages for the model.
+
+Both limits move in steps that depend only on the chat, so that a request usually begins like the
+previous one, in whichever process it runs.
+"""
+
+import copy
+import math
+from collections.abc import Callable
+
+from kalamdb.ai._cache import route_cache
+from kalamdb.ai._files import ChatFiles, base64_of, hash_of, hashes_in, is_file
+from kalamdb.ai._options import Options
+from kalamdb.ai._reducer import Message, Part, map_parts
+from kalamdb.ai._state import without_interrupted_provider_calls
+
+
+def window_start(count: int, max_messages: int | None) -> int:
+    """Return how many of the oldest messages the model does not get."""
+    if max_messages is None or count <= max_messages:
+        return 0
+    step = math.ceil(max_messages / 2)
+    return math.ceil((count - max_messages) / step) * step
+
+
+def model_history(messages: list[Message], files: ChatFiles, options: Options) -> list[Message]:
+    """Return a copy of the messages with the contents of their files, or notes in their place."""
+    messages = copy.deepcopy(messages)
+    found = files.find(hashes_in(messages))
+
+    def size_of(file: Part) -> int:
+        stored = found.get(hash_of(file) or "")
+        return int(stored["size"]) if stored else len(base64_of(file).rstrip("=")) * 3 // 4
+
+    dropped = _dropped_files(messages, options.max_file_bytes, size_of)
+
+    def resolve(file: Part) -> Part:
+        if id(file) in dropped:
+            return _note(file, "is left out, because the files of this chat are too large")
+        if (digest := hash_of(file)) is None:
+            return file
+        # Users can share an entry: `find` has shown that this one may read the same content.
+        content = digest in found and (route_cache.get(digest) or files.download(found[digest]))
+        if not content:
+            return _note(file, "is no longer available")
+        route_cache.set(digest, content, len(content), options.cache_bytes)
+        return {**file, "url": f"data:{file['mediaType']};base64,{content}"}
+
+    return [map_parts(without_interrupted_provider_calls(m), is_file, resolve) for m in messages]
+
+
+def _note(file: Part, text: str) -> Part:
+    name = file.get("filename") or file["mediaType"]
+    return {"type": "text", "text": f"[The file {name} {text}.]"}
+
+
+def _dropped_files(messages: list[Message], limit: int, size_of: Callable[[Part], int]) -> set[int]:
+    """Return the `id` of the oldest file parts, without which the rest fit."""
+    files: list[tuple[Part, int]] = []
+    count = total = 0
+    for message in messages:
+        earlier = len(files)
+        files += [(p, size) for p in message["parts"] if is_file(p) and (size := size_of(p))]
+        total += sum(size for _, size in files[earlier:])
+        if total <= limit:
+            continue
+        while total > (limit / 2 if count < earlier else limit):
+            total -= files[count][1]
+            count += 1
+    return {id(part) for part, _ in files[:count]}
