@@ -68,6 +68,7 @@ type Version struct {
 	Rate             string         `json:"rate,omitempty"`              // of HTTP calls, as written
 	DropTexts        bool           `json:"drop_texts,omitempty"`        // keep_texts = false
 	StreamInterval   time.Duration  `json:"stream_interval,omitempty"`   // 0 means the default
+	OwnTimeout       bool           `json:"own_timeout,omitempty"`       // the option was given
 
 	// Role and Account are the role and the value of Reused that By's account had when the
 	// version was created. Release 0.2 did not record them.
@@ -86,6 +87,9 @@ const (
 	mostBackoff        = 10 * time.Minute
 	mostPast           = 100 // versions
 )
+
+// hasOwnTimeout reports whether the flow sets its timeout. Release 0.5 did not record that.
+func (v *Version) hasOwnTimeout() bool { return v.OwnTimeout || v.Timeout != defaultTimeout }
 
 // FullName returns "namespace.name".
 func (f *Flow) FullName() string { return string(f.Namespace) + "." + f.Name }
@@ -193,6 +197,7 @@ func (v *Version) set(o *ast.FlowOptions) error {
 			*d.to = *d.given
 		}
 	}
+	v.OwnTimeout = v.OwnTimeout || o.Timeout != nil
 	if o.Missed != nil {
 		v.CatchUp = *o.Missed == "run"
 	}

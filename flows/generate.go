@@ -8,13 +8,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
-	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
-	"github.com/kalamdb/kalamdb-go/flows/internal/textstream"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
-	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
@@ -71,6 +67,7 @@ type generation struct {
 	// These describe the latest request.
 	omittedFiles int
 	sentOldFiles bool
+	reasoning    string // of a message that has broken off; see reasoningWriter
 }
 
 // generate makes one attempt of a GENERATE step. ctx has no deadline.
@@ -179,14 +176,11 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 		if err != nil {
 			return "", err
 		}
-		if g.Parts != "" { // as in the row, where the model's secret is masked
-			answer.Text = chat.TextAfter(g.Turn(), g.Text)
-		}
 		if g.isLast(answer) {
-			answer.ToolCalls = nil
-			return answer.Finish, g.writeParts(ctx, answer.Message)
+			return answer.Finish, g.writeParts(ctx, answer.WithoutCalls())
 		}
-		g.History, g.ToolRounds = append(g.History, answer.Message), g.ToolRounds+1
+		g.History = append(g.History, chat.WithUniqueCallIDs(g.Turn(), answer.Message))
+		g.ToolRounds++
 		if err := cmp.Or(g.checkAsker(), g.CheckSize()); err != nil {
 			return "", err
 		}
@@ -238,104 +232,4 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 	}
 	g.row.holdsBack = g.Rewrites
 	return err
-}
-
-// ask streams the model's next message into the row.
-func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error) {
-	t, r := g.stream, g.run
-	if _, err = t.awaitCall(ctx, r, session.Identity{}); err != nil {
-		return answer, err
-	}
-	caller, err := g.modelCaller()
-	if err == nil {
-		err = g.row.checkRow(ctx)
-	}
-	if err != nil {
-		return answer, err
-	}
-	limited, cancel := r.withTimeout(ctx)
-	defer cancel()
-	model, err := t.Models.Open(limited, caller, g.Model)
-	if err != nil {
-		return answer, err
-	}
-	prompt := modelapi.Prompt{NoToolCalls: !g.mayCall(), NoTruncation: g.Parts != ""}
-	if g.Schema != "" {
-		prompt.Schema = []byte(g.Schema)
-	}
-	var files memory.Account
-	defer files.Close()
-	if prompt.Messages, err = g.withFiles(limited, modelapi.API(model.API), &files); err != nil {
-		return answer, err
-	}
-	for _, ref := range g.Tools {
-		var tool modelapi.Tool
-		if name := toolName(r.namespace(), ref); isFlowTool(g.FlowGenerate, ref) {
-			tool, err = t.describeFlowTool(name)
-		} else {
-			tool, _, err = model.Tool(name)
-		}
-		if err != nil {
-			return answer, err
-		}
-		prompt.Tools = append(prompt.Tools, tool)
-	}
-	if !r.callPaid {
-		if err := model.Charge(limited, 1); err != nil {
-			return answer, err
-		}
-	}
-	answer, unanswered, err := g.streamAnswer(ctx, prompt, model.Generate)
-	t.mu.Lock()
-	r.callPaid = unanswered
-	t.mu.Unlock()
-	if failure, ok := errors.AsType[*modelapi.Error](err); ok && ctx.Err() == nil {
-		err = g.modelFailure(failure, model.Fault(failure))
-	}
-	return answer, err
-}
-
-// streamAnswer makes one request, and adds its text and usage to the conversation. unanswered
-// reports whether the request has failed before the model began to work on it.
-func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
-	generate func(context.Context, modelapi.Prompt, func(string) error) (modelapi.Answer, error),
-) (answer modelapi.Answer, unanswered bool, err error) {
-	text := textstream.NewBuffer(g.Text)
-	err = g.row.copyWhile(ctx, text, func(ctx context.Context) (err error) {
-		ctx, silence, stop := textstream.WatchSilence(ctx, g.run.of.Timeout)
-		defer stop()
-		separate := g.Text != ""
-		answer, err = generate(ctx, prompt, func(piece string) error {
-			silence.Restart()
-			if separate && piece != "" {
-				piece, separate = chat.TextSeparator+piece, false
-			}
-			return text.Append(piece)
-		})
-		unanswered = err != nil && answer.Usage == (modelapi.Usage{}) && ctx.Err() == nil
-		return err
-	})
-	g.Text = text.Text()
-	g.InputTokens += answer.Usage.InputTokens
-	g.OutputTokens += answer.Usage.OutputTokens
-	g.CachedTokens += answer.Usage.CachedTokens
-	return answer, unanswered, err
-}
-
-// modelFailure returns err in the form that makes stream.judge follow the provider's advice.
-func (g *generation) modelFailure(failure *modelapi.Error, err error) error {
-	if !fault.Is(err, fault.ModelUnavailable) {
-		return flowrun.Permanent(err)
-	}
-	return &httpcall.StatusError{Err: err, Status: failure.Status, RetryAfter: failure.RetryAfter,
-		UserWaits: g.Parts != ""}
-}
-
-// modelCaller returns who calls the model: the flow with its rights, at the cost of its payer.
-func (g *generation) modelCaller() (engine.ModelCaller, error) {
-	id, err := g.stream.identity(g.run)
-	if err == nil {
-		err = g.checkAsker()
-	}
-	return engine.ModelCaller{Rights: id, Payer: id}, err
 }

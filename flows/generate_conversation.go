@@ -116,19 +116,33 @@ func (g *generation) askWithinContext(ctx context.Context) (modelapi.Answer, err
 	}
 }
 
-// askForSchema is askWithinContext. With a SCHEMA, it leaves only JSON that matches in the column.
+// askWithoutCommentary is askWithinContext. It removes the model's commentary from a text that must
+// stand alone, which is a structured answer or a rewrite.
+func (g *generation) askWithoutCommentary(ctx context.Context) (modelapi.Answer, error) {
+	before := modelapi.Message{Text: g.Text}
+	answer, err := g.askWithinContext(ctx)
+	if err != nil || g.Schema == "" && !g.Rewrites {
+		return answer, err
+	}
+	answer.Message = answer.WithoutCommentary()
+	return answer, g.resetText(ctx, chat.TextOfTurn([]modelapi.Message{before, answer.Message}))
+}
+
+// askForSchema asks for the next message. With a SCHEMA, only matching JSON stays in the column.
 // Local servers enforce a schema only while no tool may be called, so they get a second chance.
 func (g *generation) askForSchema(ctx context.Context) (modelapi.Answer, error) {
 	for {
-		answer, err := g.askWithinContext(ctx)
+		answer, err := g.askWithoutCommentary(ctx)
 		if err != nil || g.Schema == "" {
 			return answer, err
 		}
 		if !g.isLast(answer) {
+			answer.Message = answer.WithText("")
 			return answer, g.resetText(ctx, "")
 		}
 		text, err := answerschema.Match(g.Schema, g.Text, answer.Finish)
 		if err == nil {
+			answer.Message = answer.WithText(text)
 			return answer, g.resetText(ctx, text)
 		}
 		if !g.mayCall() || answer.Finish != modelapi.FinishStop {

@@ -110,7 +110,8 @@ func TestGenerate_messages(t *testing.T) {
 	a.provider.Script(reply)
 	a.run(alice, "INSERT INTO shop.asks VALUES (1, 'why?', 'stale', NULL)")
 	a.eventually(alice, "SELECT answer FROM shop.asks", "Because ")
-	a.explains(a.runWhere("TRUE"), "step a has been streaming since TIME; each attempt times out after 30s of silence")
+	a.explains(a.runWhere("TRUE"), "step a has been streaming since TIME; each attempt times out after 30s of silence, "+
+		"or 10m0s while the model thinks")
 	resume()
 	a.answers(alice, 1, "Because ${secret} s|length 10 5 0")
 	if got := a.lastMessages(); got != "system:Be brief.\n\ndimensions: 4\nuser:why?" {

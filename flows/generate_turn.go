@@ -75,7 +75,7 @@ func (g *generation) startTurn(ctx context.Context, id session.Identity) (err er
 	}
 	for i, m := range failed.History {
 		if g.Schema != "" && m.Role == modelapi.RoleAssistant { // as in askForSchema
-			failed.History[i].Text = ""
+			failed.History[i] = m.WithText("")
 		}
 	}
 	g.TurnStart, g.History = len(g.History), append(g.History, failed.History...)
@@ -129,6 +129,7 @@ func (w *textWriter) setParts(ctx context.Context, column string, parts []chat.P
 	if err != nil {
 		return err
 	}
+	w.partsBytes = len(text)
 	table, _ := textstream.TargetNames(w.target)
 	column, param := dialect.QuoteIdent(column), fmt.Sprintf("CAST($%d AS JSON)", len(w.params)+1)
 	return ignoreRowGone(w.update(ctx, "UPDATE "+table+" SET "+column+" = "+param+" WHERE "+w.where+
@@ -161,7 +162,7 @@ func (g *generation) writeClosedTurn(ctx context.Context, id session.Identity) e
 	}
 	turn := g.ClosedTurn(g.calling)
 	if strings.HasPrefix(g.Text, text) {
-		turn = append(turn, modelapi.Message{Text: chat.TextAfter(turn, text)})
+		turn = append(turn, unfinishedMessage(g.reasoning, chat.TextAfter(turn, text)))
 	}
 	return w.setParts(ctx, g.Parts, g.withTurnID(chat.PartsOf(turn, g.Decisions)))
 }

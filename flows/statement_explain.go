@@ -74,8 +74,11 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 	case r.State == flowrun.Running && r.of.Timeout == 0:
 		return fmt.Sprintf("step %s has been running since %s; the flow has no timeout", r.stepName(),
 			shownTime(since)), nil
-	case r.State == flowrun.Running &&
-		(step.Generate != nil || step.HTTP != nil && step.HTTP.Stream != nil):
+	case r.State == flowrun.Running && step.Generate != nil:
+		return fmt.Sprintf("step %s has been streaming since %s; each attempt times out after %s "+
+			"of silence, or %s while the model thinks", r.stepName(), shownTime(since), r.of.Timeout,
+			max(r.of.Timeout, thinkingTimeout)), nil
+	case r.State == flowrun.Running && step.HTTP != nil && step.HTTP.Stream != nil:
 		return fmt.Sprintf("step %s has been streaming since %s; each attempt times out after %s "+
 			"of silence", r.stepName(), shownTime(since), r.of.Timeout), nil
 	case r.State == flowrun.Running:

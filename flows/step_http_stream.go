@@ -98,6 +98,9 @@ type textWriter struct {
 	check func() error // ends the stream with its error; may be nil
 	// holdsBack makes copyWhile check the row without writing to it.
 	holdsBack bool
+	// beforeAppend is called by copyWhile whenever it wakes up. It may be nil.
+	beforeAppend func(context.Context) error
+	partsBytes   int // of the latest setParts
 }
 
 func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
@@ -271,6 +274,11 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textSource, written int) 
 			return ctx.Err()
 		}
 		text, began := in.Text(), time.Now()
+		if w.beforeAppend != nil {
+			if err := w.beforeAppend(ctx); err != nil {
+				return err
+			}
+		}
 		if len(text) == written || w.holdsBack {
 			continue
 		}

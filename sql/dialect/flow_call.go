@@ -142,8 +142,8 @@ func (p *parser) callStream() (s *ast.FlowStream, err error) {
 }
 
 // streamTarget reads INTO [ns.]t.column WHERE condition, up to the token with index end. Unless
-// parts is nil, PARTS column may precede WHERE.
-func (p *parser) streamTarget(s *ast.FlowStream, parts *string, end int) (err error) {
+// g is nil, PARTS column may precede WHERE.
+func (p *parser) streamTarget(s *ast.FlowStream, g *ast.FlowGenerate, end int) (err error) {
 	if err := p.expect("INTO"); err != nil {
 		return err
 	}
@@ -165,10 +165,11 @@ func (p *parser) streamTarget(s *ast.FlowStream, parts *string, end int) (err er
 		return err
 	}
 	s.Column = strings.ToLower(s.Column)
-	if parts != nil && p.accept(wordParts) {
-		if *parts, err = p.partsColumn(s.Column); err != nil {
+	if g != nil && p.accept(wordParts) {
+		if g.Parts, err = p.partsColumn(s.Column); err != nil {
 			return err
 		}
+		g.Reasoning = p.accept(wordWith, "REASONING")
 	}
 	if err := p.expect("WHERE"); err != nil {
 		return err

@@ -59,7 +59,7 @@ func (p *parser) flowGenerate() (g *ast.FlowGenerate, err error) {
 		}
 	}
 	into := p.i
-	if err := p.streamTarget(&g.Into, &g.Parts, p.findOnError()); err != nil {
+	if err := p.streamTarget(&g.Into, g, p.findOnError()); err != nil {
 		return nil, err
 	}
 	if g.Approvals != nil && g.Parts == "" {

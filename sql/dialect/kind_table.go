@@ -313,7 +313,8 @@ var kinds = [kindEnd]KindInfo{
 			"PUSH TO USER value BODY value [TTL '1d'] [URGENCY 'high'] | GENERATE USING model " +
 			"MESSAGES (SELECT ...) [TOOLS ([FLOW] p [WITH APPROVAL [TIMEOUT '1d']], ...) " +
 			"[ROUNDS n] [LABEL value]] [SCHEMA 'json'] " +
-			"INTO [ns.]t.column [PARTS column] WHERE condition [ON ERROR CONTINUE] | " +
+			"INTO [ns.]t.column [PARTS column [WITH REASONING]] WHERE condition " +
+			"[ON ERROR CONTINUE] | " +
 			"RUN FLOW g [WITH (name = value, ...)]; ...) [WITH (retries = n, " +
 			"backoff = 's', timeout = 's', concurrency = n, owner_concurrency = n, " +
 			"start = 'now' | 'earliest' | seq, missed = 'skip' | 'run', " +

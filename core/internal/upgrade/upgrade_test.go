@@ -91,6 +91,8 @@ func TestRelease_newSyntax(t *testing.T) {
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN (a INT DEFAULT 7) DO (SELECT 1)")),
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (SELECT 1) WITH (stream_interval = '1s')")),
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "ALTER FLOW n.f SET (stream_interval = '1s')")),
+		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (GENERATE USING m MESSAGES (SELECT 1) "+
+			"INTO t.a PARTS p WITH REASONING WHERE id = 1)")),
 		runJob(restore),
 		runJob("RESTORE NAMESPACE m AS other FROM STORAGE safe"),
 	} {

@@ -4,6 +4,7 @@ package all
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -294,12 +295,17 @@ func (p *Parts) requireFlowRelease(ctx context.Context, node any) error {
 				return err
 			}
 		}
+		if slices.ContainsFunc(n.Steps, streamsReasoning) {
+			return upgrade.Release06.Require(ctx, p.Tables, "the clause WITH REASONING")
+		}
 	}
 	if options.StreamInterval == nil {
 		return nil
 	}
 	return upgrade.Release06.Require(ctx, p.Tables, "the flow option stream_interval")
 }
+
+func streamsReasoning(s ast.FlowStep) bool { return s.Generate != nil && s.Generate.Reasoning }
 
 // followFlows has flows and topics be read again that a change of the schema has dropped.
 func (p *Parts) followFlows() error {

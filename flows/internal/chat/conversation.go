@@ -121,8 +121,8 @@ func (c *Conversation) ClosedTurn(calling bool) []modelapi.Message {
 	return turn
 }
 
-// Shorten removes the older half of the earlier turns, or more if there are many. It reports
-// whether there were any.
+// Shorten removes about the older half of the earlier turns, or more if there are many. It
+// reports whether there were any.
 func (c *Conversation) Shorten() bool {
 	const manyTurns = 32
 	var all, turns turnCounter
@@ -134,6 +134,7 @@ func (c *Conversation) Shorten() bool {
 	if earlier > manyTurns {
 		omit = earlier - earlier/4
 	}
+	omit -= omit % stepUpTo((earlier-omit)/2)
 	var kept []modelapi.Message
 	files := make(map[int]string)
 	for i, m := range c.History {

@@ -1,13 +1,11 @@
 package chat
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
@@ -19,6 +17,10 @@ type Part struct {
 	Text     *string         `json:"text,omitempty"`
 	Metadata json.RawMessage `json:"providerMetadata,omitempty"`
 
+	OmitsReasoning bool `json:"omitsReasoning,omitempty"` // see modelapi.Message
+	Aside          bool `json:"aside,omitempty"`          // the model wrote this reasoning as a text
+	BeforeResults  bool `json:"beforeResults,omitempty"`  // it is in the message of the calls before it
+
 	ToolName     string          `json:"toolName,omitempty"` // of a dynamic-tool
 	CallID       string          `json:"toolCallId,omitempty"`
 	Input        json.RawMessage `json:"input,omitempty"`
@@ -26,6 +28,9 @@ type Part struct {
 	ErrorText    string          `json:"errorText,omitempty"`
 	Approval     Approval        `json:"approval,omitzero"`
 	CallMetadata json.RawMessage `json:"callProviderMetadata,omitempty"`
+	// These are the texts that the model has seen, if Input and Output don't give them back.
+	ExactInput  string `json:"exactInput,omitempty"`
+	ExactOutput string `json:"exactOutput,omitempty"`
 }
 
 // Approval is the member approval of a tool's part.
@@ -41,7 +46,7 @@ func (a Approval) Undecided() bool { return a.ID != "" && a.Approved == nil }
 func (a Approval) denied() bool { return a.Approved != nil && !*a.Approved }
 
 // TextSeparator is between the texts of a turn in its text column.
-const TextSeparator = "\n\n"
+const TextSeparator = modelapi.TextSeparator
 
 // The results of calls that have none of their own.
 const (
@@ -55,29 +60,63 @@ const (
 func PartsOf(turn []modelapi.Message, approvals map[int]Approval) []Part {
 	parts, usedIDs := []Part{}, make(map[string]bool)
 	for i, m := range turn {
-		if m.Role == modelapi.RoleTool || len(m.Text)+len(m.Thoughts)+len(m.ToolCalls) == 0 {
+		blocks := m.Blocks()
+		if m.Role == modelapi.RoleTool || len(blocks) == 0 {
 			continue
 		}
-		parts = append(parts, Part{Type: "step-start"})
-		for _, t := range m.Thoughts {
-			parts = append(parts,
-				Part{Type: "reasoning", State: "done", Text: &t.Text, Metadata: t.Metadata})
-		}
-		if m.Text != "" {
-			parts = append(parts, Part{Type: "text", State: "done", Text: &m.Text})
-		}
-		for n, call := range m.ToolCalls {
-			p := Part{Type: "tool-" + call.Name, CallID: uniqueID(usedIDs, call.ID),
-				Input: JSONOrString(call.Arguments), CallMetadata: call.Metadata, Approval: approvals[i+1+n]}
-			var result *modelapi.Message
-			if i+1+n < len(turn) {
-				result = &turn[i+1+n]
+		parts = append(parts, Part{Type: "step-start", OmitsReasoning: m.OmitsReasoning})
+		at := i + 1 // of the next call's result
+		for _, b := range blocks {
+			p := Part{Type: "reasoning", State: "done", Text: &b.Text, Metadata: b.Metadata,
+				Aside: b.Kind == modelapi.BlockAside, BeforeResults: at > i+1}
+			switch b.Kind {
+			case modelapi.BlockOpaque: // a user could put anything there
+				continue
+			case modelapi.BlockText:
+				p.Type = "text"
+			case modelapi.BlockCall:
+				p = callPart(b.Call, approvals[at], turn[min(at, len(turn)):])
+				p.CallID = uniqueID(usedIDs, b.Call.ID)
+				at++
 			}
-			p.setState(result)
 			parts = append(parts, p)
 		}
 	}
 	return parts
+}
+
+// callPart returns the part of a call. rest begins with its result, or is empty.
+func callPart(call modelapi.ToolCall, approval Approval, rest []modelapi.Message) Part {
+	p := Part{Type: "tool-" + call.Name, Input: JSONOrString(call.Arguments),
+		CallMetadata: call.Metadata, Approval: approval}
+	if p.Input[0] == '{' && !survivesColumn(call.Arguments) {
+		p.ExactInput = call.Arguments
+	}
+	if len(rest) == 0 {
+		p.setState(nil)
+		return p
+	}
+	result := rest[0]
+	if p.setState(&result); p.State == "output-denied" ||
+		p.State == "output-available" && !survivesColumn(result.Text) {
+		p.ExactOutput = result.Text
+	}
+	return p
+}
+
+// WithUniqueCallIDs returns the next message of a turn with the ids that its parts will have.
+func WithUniqueCallIDs(turn []modelapi.Message, next modelapi.Message) modelapi.Message {
+	used := make(map[string]bool)
+	for _, m := range turn {
+		for _, call := range m.ToolCalls {
+			uniqueID(used, call.ID)
+		}
+	}
+	next.ToolCalls = slices.Clone(next.ToolCalls)
+	for i, call := range next.ToolCalls {
+		next.ToolCalls[i].ID = uniqueID(used, call.ID)
+	}
+	return next
 }
 
 // setState completes the part of a call. result is nil if it has none yet.
@@ -110,15 +149,6 @@ func uniqueID(used map[string]bool, id string) string {
 	return id
 }
 
-// JSONOrString returns text as it is if a JSON column accepts it at the depth of a part's member.
-func JSONOrString(text string) json.RawMessage {
-	_, err := value.Parse(value.JSON, "[["+text+"]]")
-	if err == nil && json.Unmarshal([]byte(text), new(any)) == nil { // SQL refuses 1e999 too
-		return json.RawMessage(text)
-	}
-	return value.AppendJSONString(nil, strings.ToValidUTF8(text, "\uFFFD"))
-}
-
 // TextOfTurn returns what the text column has for some messages.
 func TextOfTurn(turn []modelapi.Message) string {
 	var texts []string
@@ -140,98 +170,4 @@ func TextAfter(turn []modelapi.Message, column string) string {
 		return strings.TrimPrefix(rest, TextSeparator)
 	}
 	return ""
-}
-
-// ParseParts returns the parts that can be read. A user may have written anything.
-func ParseParts(text string) (parts []Part) {
-	const maxParts = 10_000
-	d := json.NewDecoder(strings.NewReader(text))
-	if first, err := d.Token(); err != nil || first != json.Delim('[') {
-		return nil
-	}
-	for n := 0; n < maxParts && d.More(); n++ {
-		var p Part
-		if d.Decode(&p) == nil {
-			parts = append(parts, p)
-		}
-	}
-	return parts
-}
-
-// messagesOfParts converts a row of MESSAGES, given its role and content. Only the assistant's has
-// reasoning and calls, and each of those gets a result.
-func messagesOfParts(row modelapi.Message, parts []Part) (messages []modelapi.Message) {
-	m, usedIDs := modelapi.Message{Role: row.Role}, make(map[string]bool)
-	var texts []string
-	var results []modelapi.Message
-	endMessage := func() {
-		if m.Text = strings.Join(texts, TextSeparator); m.Text != "" || results != nil {
-			messages = append(append(messages, m), results...)
-		}
-		m, texts, results = modelapi.Message{Role: row.Role}, nil, nil
-	}
-	for _, p := range parts {
-		name, isCall := strings.CutPrefix(p.Type, "tool-")
-		if p.Type == "dynamic-tool" {
-			name, isCall = p.ToolName, true
-		}
-		if p.Type == "step-start" || p.Text != nil && results != nil {
-			endMessage()
-		}
-		switch {
-		case p.Type == "text" && p.Text != nil && *p.Text != "":
-			texts = append(texts, *p.Text)
-		case row.Role != modelapi.RoleAssistant:
-		case p.Type == "reasoning" && p.Text != nil:
-			m.Thoughts = append(m.Thoughts, modelapi.Thought{Text: *p.Text, Metadata: p.Metadata})
-		case isCall && name != "" && p.State != "input-streaming":
-			p.CallID = uniqueID(usedIDs, p.CallID)
-			m.ToolCalls, results = append(m.ToolCalls, p.call(name)), append(results, p.result())
-		}
-	}
-	endMessage()
-	if row.Role != modelapi.RoleAssistant {
-		row.Text, messages = cmp.Or(row.Text, TextOfTurn(messages)), nil
-	}
-	if row.Text = TextAfter(messages, row.Text); strings.TrimSpace(row.Text) != "" {
-		messages = append(messages, row)
-	}
-	return messages
-}
-
-func (p *Part) call(name string) modelapi.ToolCall {
-	call := modelapi.ToolCall{ID: p.CallID, Name: name, Arguments: "{}", Metadata: p.CallMetadata}
-	if bytes.HasPrefix(p.Input, []byte("{")) {
-		call.Arguments = textOfJSON(p.Input)
-	}
-	return call
-}
-
-func (p *Part) result() modelapi.Message {
-	m := modelapi.Message{Role: modelapi.RoleTool, CallID: p.CallID, IsError: true}
-	switch {
-	case p.State == "output-available":
-		m.Text, m.IsError = textOfJSON(p.Output), false
-	case p.State == "output-error":
-		m.Text = cmp.Or(p.ErrorText, "the call failed")
-	case p.State == "output-denied" || p.Approval.denied():
-		m.Text = notApproved
-	case p.State == "approval-requested":
-		m.Text = "not called so far: the user has been asked to approve it"
-	default:
-		m.Text = outcomeUnknown
-	}
-	return m
-}
-
-// textOfJSON reverses JSONOrString. Its result is never empty.
-func textOfJSON(raw json.RawMessage) (text string) {
-	if json.Unmarshal(raw, &text) == nil && text != "" {
-		return text
-	}
-	var compact bytes.Buffer
-	if json.Compact(&compact, raw) != nil { // the member is missing
-		return "null"
-	}
-	return compact.String()
 }

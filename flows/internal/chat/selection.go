@@ -2,6 +2,7 @@ package chat
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -60,6 +61,7 @@ func (s *Selection) HasAnswer() bool { return s.answer != nil }
 
 // AddSelection adds the selected rows to the conversation.
 func (c *Conversation) AddSelection(s *Selection) {
+	s.omitWholeStep()
 	c.Files, c.OmittedTurns = make(map[int]string), s.omitted
 	for _, row := range s.rows {
 		if row.file != "" {
@@ -93,8 +95,12 @@ func (s *Selection) convert(row flowrun.Record) (r selectedRow, err error) {
 	if s.WithParts && err == nil && m.Role == modelapi.RoleUser {
 		_, r.file, err = row["file"].Decoded()
 	}
-	r.role, r.size = m.Role, max(len(m.Text), len(parts))+len(r.file)
-	if r.messages = messagesOfParts(m, ParseParts(parts)); r.messages == nil && r.file != "" {
+	parsed, size := ParseParts(parts), len(parts)
+	for i := range parsed {
+		size -= parsed[i].repeatedBytes()
+	}
+	r.role, r.size = m.Role, max(len(m.Text), size)+len(r.file)
+	if r.messages = messagesOfParts(m, parsed); r.messages == nil && r.file != "" {
 		r.messages = []modelapi.Message{m}
 	}
 	if err == nil && (m.Text != "" || r.messages != nil) {
@@ -112,6 +118,21 @@ func (s *Selection) keep(r selectedRow) error {
 	}
 	return nil
 }
+
+// omitWholeStep leaves out up to an eighth of the turns in addition to those over the limits.
+func (s *Selection) omitWholeStep() {
+	var turns turnCounter
+	for _, r := range s.rows {
+		turns.next(r.role)
+	}
+	for step := stepUpTo(int(turns) / 8); s.omitted%step != 0; {
+		s.dropOldestTurn()
+	}
+}
+
+// stepUpTo returns the largest power of two up to n, or 1. Omitting turns in multiples of it keeps
+// the first turn the same in several requests, so that the provider finds them in its cache.
+func stepUpTo(n int) int { return 1 << (bits.Len(uint(max(n, 1))) - 1) }
 
 func (s *Selection) dropOldestTurn() bool {
 	var turns turnCounter

@@ -8,9 +8,11 @@ package textstream
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
@@ -63,12 +65,27 @@ func (b *Buffer) Append(piece string) error {
 
 // SilenceTimer ends the context of a stream unless it is restarted in time.
 type SilenceTimer struct {
-	timer   *time.Timer
-	timeout time.Duration
+	timer    *time.Timer
+	timeout  time.Duration
+	extended *atomic.Bool
 }
 
+// ErrExtensionEnded is the cause that ends a stream which has stayed silent after Extend.
+var ErrExtensionEnded = errors.New("nothing arrived within the extended timeout")
+
 // Restart is called whenever data arrives.
-func (s SilenceTimer) Restart() { s.timer.Reset(s.timeout) }
+func (s SilenceTimer) Restart() {
+	s.extended.Store(false)
+	s.timer.Reset(s.timeout)
+}
+
+// Extend allows a silence of d until the next restart, unless the timeout is longer.
+func (s SilenceTimer) Extend(d time.Duration) {
+	if d > s.timeout {
+		s.extended.Store(true)
+		s.timer.Reset(d)
+	}
+}
 
 // Shorten ends the stream after d, unless the timer is restarted.
 func (s SilenceTimer) Shorten(d time.Duration) { s.timer.Reset(d) }
@@ -82,8 +99,12 @@ func WatchSilence(ctx context.Context, timeout time.Duration) (
 	ctx, cancel := context.WithTimeoutCause(ctx, limit,
 		fmt.Errorf("the stream has not ended after %s", limit))
 	ctx, abort := context.WithCancelCause(ctx)
-	silence := SilenceTimer{timeout: cmp.Or(timeout, limit)}
+	silence := SilenceTimer{timeout: cmp.Or(timeout, limit), extended: new(atomic.Bool)}
 	silence.timer = time.AfterFunc(silence.timeout, func() {
+		if silence.extended.Load() {
+			abort(ErrExtensionEnded)
+			return
+		}
 		abort(fmt.Errorf("nothing arrived within the flow's timeout of %s", timeout))
 	})
 	return ctx, silence, func() {

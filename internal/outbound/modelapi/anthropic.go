@@ -22,15 +22,16 @@ var (
 
 func anthropicRequest(m Model, c *conversation) (string, object) {
 	list := alternation{partsMember: "content", textPart: textPart}
-	for _, t := range c.turns {
-		if list.add(string(t.Role), t.state...); t.state == nil {
-			for _, thought := range t.thoughts {
-				list.add("assistant", anthropicThinking(thought))
-			}
-			list.add(string(t.Role), t.content(anthropicFile, textPart)...)
-			for _, call := range t.ToolCalls {
-				list.add("assistant", anthropicCall(call))
-			}
+	question := c.question()
+	for i, t := range c.turns {
+		if i == question {
+			markAnthropicCache(list.messages, c.options["cache_control"])
+		}
+		if t.Role == RoleUser {
+			list.add("user", t.content(anthropicFile, textPart)...)
+		}
+		for _, b := range t.blocks {
+			list.add("assistant", anthropicBlockOf(b))
 		}
 		for _, r := range t.results {
 			block := object{"type": "tool_result", "tool_use_id": anthropicID(r.CallID)}
@@ -62,6 +63,19 @@ func anthropicRequest(m Model, c *conversation) (string, object) {
 	return "/messages", body
 }
 
+// markAnthropicCache repeats the option cache_control at the end of the earlier turns. The option
+// itself caches up to the end of the request, which is never found again if the app adds something
+// to the current question only.
+func markAnthropicCache(earlier []object, control any) {
+	if len(earlier) == 0 || control == nil {
+		return
+	}
+	blocks, _ := earlier[len(earlier)-1]["content"].([]any)
+	if last, ok := blocks[len(blocks)-1].(object); ok {
+		last["cache_control"] = control
+	}
+}
+
 func forbidAnthropicCalls(body object) { body["tool_choice"] = object{"type": "none"} }
 
 func anthropicID(id string) string { return notInAnthropicID.ReplaceAllString(id, "_") }
@@ -74,49 +88,24 @@ func anthropicFile(f File) any {
 	return object{"type": "image", "source": source}
 }
 
-func anthropicThinking(t ownThought) any {
-	if t.Anthropic.Redacted != "" {
-		return object{"type": "redacted_thinking", "data": t.Anthropic.Redacted}
+func anthropicBlockOf(b ownBlock) any {
+	switch {
+	case b.isText():
+		return textPart(b.Text)
+	case b.Kind == BlockCall:
+		return object{"type": "tool_use", "id": anthropicID(b.Call.ID), "name": b.Call.Name,
+			"input": b.Call.argumentObject()}
+	case b.Kind == BlockOpaque:
+		return b.Raw
+	case b.Anthropic.Redacted != "":
+		return object{"type": "redacted_thinking", "data": b.Anthropic.Redacted}
 	}
-	return object{"type": "thinking", "thinking": t.text, "signature": t.Anthropic.Signature}
-}
-
-func anthropicCall(c ToolCall) any {
-	return object{"type": "tool_use", "id": anthropicID(c.ID), "name": c.Name,
-		"input": c.argumentObject()}
-}
-
-func anthropicState(d *decoder, m Message) (blocks []any) {
-	calls := m.ToolCalls
-	for _, b := range d.anthropic.blocks {
-		switch text := b.text.String(); b.kind {
-		case "text":
-			if strings.TrimSpace(text) != "" { // the API sends empty blocks, but refuses them
-				blocks = append(blocks, textPart(text))
-			}
-		case "thinking":
-			blocks = append(blocks, object{"type": b.kind, "thinking": text, "signature": b.signature})
-		case "tool_use":
-			blocks, calls = append(blocks, anthropicCall(calls[0])), calls[1:]
-		default: // such as redacted_thinking
-			blocks = append(blocks, b.start)
-		}
-	}
-	return blocks
+	return object{"type": "thinking", "thinking": b.Text, "signature": b.Anthropic.Signature}
 }
 
 type anthropicProgress struct {
-	blocks []*anthropicBlock
+	blocks []*partialBlock // by the index in events
 	usage  anthropicUsage
-}
-
-type anthropicBlock struct {
-	start           json.RawMessage
-	kind, signature string
-	redacted        string
-	text            strings.Builder
-	call            *partialCall
-	hasDeltas       bool
 }
 
 // anthropicUsage has totals. An event omits those that it doesn't change.
@@ -167,7 +156,7 @@ func (d *decoder) decodeAnthropic(e event) {
 	case "content_block_delta":
 		if v.Index < 0 || v.Index >= len(p.blocks) {
 			d.fail(errors.New("an event continues a block that has not begun"))
-			d.extendBlock(&anthropicBlock{}, v.Delta)
+			d.extendBlock(new(partialBlock), v.Delta)
 			return
 		}
 		d.extendBlock(p.blocks[v.Index], v.Delta)
@@ -181,12 +170,24 @@ func (d *decoder) decodeAnthropic(e event) {
 func (d *decoder) startBlock(start json.RawMessage) {
 	var content anthropicContent
 	d.parse(string(start), &content)
-	b := &anthropicBlock{start: start, kind: content.Type, redacted: content.Data}
-	if d.reserve(itemOverhead + len(start)) {
-		d.anthropic.blocks = append(d.anthropic.blocks, b)
-	}
-	if b.kind == "tool_use" {
+	b := d.current
+	switch content.Type {
+	case "text":
+		if b == nil || b.kind != BlockText { // citations divide a sentence into several blocks
+			b = d.addBlock(BlockText)
+		}
+	case "thinking", "redacted_thinking":
+		if b = d.addBlock(BlockReasoning); d.reserve(len(content.Data)) {
+			b.returned, b.metadata.Anthropic.Redacted = true, content.Data
+		}
+	case "tool_use":
+		b = d.addBlock(BlockCall)
 		b.call = d.addCall(content.ID, content.Name, string(content.Input))
+	default:
+		b = d.addOpaqueBlock(start)
+	}
+	if d.reserve(itemOverhead) {
+		d.anthropic.blocks = append(d.anthropic.blocks, b)
 	}
 	if string(content.Text) == `""` {
 		content.Text = nil
@@ -194,20 +195,22 @@ func (d *decoder) startBlock(start json.RawMessage) {
 	d.extendBlock(b, content)
 }
 
-func (d *decoder) extendBlock(b *anthropicBlock, c anthropicContent) {
-	d.keep(&b.text, d.addText(c.Text)+c.Thinking)
-	d.addReasoning(c.Thinking)
+func (d *decoder) extendBlock(b *partialBlock, c anthropicContent) {
+	d.addText(b, c.Text)
+	if b.kind == BlockReasoning {
+		d.addThought(b, c.Thinking)
+	}
 	if c.Signature != "" && d.reserve(len(c.Signature)) {
-		b.signature = c.Signature
+		b.metadata.Anthropic.Signature = c.Signature
 	}
 	if b.call == nil {
 		return
 	}
 	if piece := b.call.pieces.decode(string(c.PartialJSON)); piece != "" {
-		if !b.hasDeltas { // they replace the input at the block's start
+		if !b.call.hasDeltas { // they replace the input at the block's start
 			b.call.arguments.Reset()
 		}
-		b.hasDeltas = true
+		b.call.hasDeltas = true
 		d.keep(&b.call.arguments, piece)
 	}
 }

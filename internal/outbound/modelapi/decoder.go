@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxAnswerBytes bounds the text, reasoning, tool calls and state of an answer together.
+	// maxAnswerBytes bounds the blocks of an answer together.
 	maxAnswerBytes = 8 << 20
 	itemOverhead   = 64 // bytes that each tool call, block or part counts, besides its text
 
@@ -37,10 +37,19 @@ var finishReasons = map[string]FinishReason{
 	"content_filter": FinishFiltered, "SAFETY": FinishFiltered, "RECITATION": FinishFiltered,
 	"BLOCKLIST": FinishFiltered, "PROHIBITED_CONTENT": FinishFiltered, "SPII": FinishFiltered,
 	"IMAGE_SAFETY": FinishFiltered, "IMAGE_PROHIBITED_CONTENT": FinishFiltered,
-	"IMAGE_RECITATION": FinishFiltered,
+	"IMAGE_RECITATION": FinishFiltered, "ESCALATION": FinishFiltered, "MODEL_ARMOR": FinishFiltered,
+	"sensitive": FinishFiltered,
 
 	"MALFORMED_FUNCTION_CALL": finishInvalid, "UNEXPECTED_TOOL_CALL": finishInvalid,
-	"schema_enforcement_failed": finishInvalid,
+	"schema_enforcement_failed": finishInvalid, "MALFORMED_RESPONSE": finishInvalid,
+
+	// The first two are DeepSeek's, then vLLM's and Z.ai's. The last two are statuses of a response.
+	"insufficient_system_resource": finishInterrupted, "aborted": finishInterrupted,
+	"abort": finishInterrupted, "network_error": finishInterrupted,
+	"failed": finishInterrupted, "cancelled": finishInterrupted,
+
+	"reasoning_deadline_exceeded": finishFailed, "MISSING_THOUGHT_SIGNATURE": finishFailed,
+	"PUP_LIMITED_DISABLED": finishFailed,
 }
 
 // decoder assembles an answer from events. Its methods for each API are in that API's file.
@@ -65,10 +74,12 @@ type decoder struct {
 	textPieces      stringJoiner
 	think           thinkBlock
 	calls           []*partialCall
-	items           []json.RawMessage // see State
-	encrypted       []string          // the reasoning in those items
+	blocks          []*partialBlock
+	current         *partialBlock // the latest block, even if there is no space for it
+	lastText        *partialBlock // the latest one with a piece of the answer
 
 	openAI    openAIProgress
+	responses responsesProgress
 	anthropic anthropicProgress
 }
 
@@ -78,7 +89,7 @@ type partialCall struct {
 	arguments strings.Builder
 	pieces    stringJoiner
 	extra     json.RawMessage
-	metadata  metadata
+	hasDeltas bool
 }
 
 func (d *decoder) decode(e event) {
@@ -112,20 +123,6 @@ func (d *decoder) keep(b *strings.Builder, text string) {
 	if d.reserve(len(text)) {
 		b.WriteString(text)
 	}
-}
-
-func (d *decoder) keepItem(item json.RawMessage) {
-	if d.reserve(itemOverhead + len(item)) {
-		d.items = append(d.items, item)
-	}
-}
-
-// addText appends a JSON string, which may be null or missing, to the answer. It returns the text.
-func (d *decoder) addText(value json.RawMessage) string {
-	text := d.decodeText(value)
-	d.newText.WriteString(text)
-	d.keep(&d.text, text)
-	return text
 }
 
 // addToAnswer appends a text whose bytes are already reserved.
@@ -173,20 +170,25 @@ func (d *decoder) finishReason() FinishReason {
 	}
 }
 
-// toolCalls returns the complete calls, each with an id of its own.
-func (d *decoder) toolCalls() []ToolCall {
-	calls, used := make([]ToolCall, len(d.calls)), map[string]bool{"": true}
-	for i, c := range d.calls {
-		calls[i] = ToolCall{ID: c.id, Name: c.name, Arguments: strings.TrimSpace(c.arguments.String())}
-		if used[c.id] {
-			calls[i].ID = ownIDPrefix + rand.Text()[:16]
-		}
-		if calls[i].Arguments == "" || calls[i].Arguments == "null" {
-			calls[i].Arguments = "{}"
-		}
-		used[c.id] = true
+// interruption returns an error if the service has reported that it broke the answer off.
+func (d *decoder) interruption() error {
+	if finish := d.finishReason(); finish != finishInterrupted && finish != finishFailed {
+		return nil
 	}
-	return calls
+	return fmt.Errorf("the service interrupted the answer, with the reason %s", d.reason)
+}
+
+// complete returns the call with an id that is not among the used ones, and adds that to them.
+func (c *partialCall) complete(usedIDs map[string]bool) ToolCall {
+	call := ToolCall{ID: c.id, Name: c.name, Arguments: strings.TrimSpace(c.arguments.String())}
+	if c.id == "" || usedIDs[c.id] {
+		call.ID = ownIDPrefix + rand.Text()[:16]
+	}
+	if call.Arguments == "" || call.Arguments == "null" {
+		call.Arguments = "{}"
+	}
+	usedIDs[c.id] = true
+	return call
 }
 
 // firstHalf matches the end of a JSON string that may be the first half of a surrogate pair.

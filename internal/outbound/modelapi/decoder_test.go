@@ -3,6 +3,7 @@ package modelapi
 // These tests are in the package so that they can decode streams without a server.
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -82,11 +83,22 @@ var recordings = []struct {
 		`"output":[{"type":"message","content":[{"text":"a"}]}]}}`), `content_filter "a"`},
 	{OpenAIResponses, events(`{"type":"response.completed","response":{"output":[{"type":"reasoning","id":"rs"},` +
 		`{"type":"function_call","id":"fc","call_id":"1","name":"f","arguments":"{}"}]}}`),
-		`[{"arguments":"{}","call_id":"1","name":"f","type":"function_call"}]`},
+		`"type":"message"},{"arguments":"{}","call_id":"1","name":"f","type":"function_call"},`},
+	{OpenAI, events(choice(`"content":"Take 2"`, "insufficient_system_resource")), "retry: the service interrupted"},
+	{OpenAIResponses, events(`{"type":"response.completed","response":{"status":"cancelled"}}`), "retry: the service interrupted"},
+	{OpenAIResponses, events(`{"type":"response.completed","response":{"status":"incomplete"}}`), `other ""`},
+	{OpenAIResponses, events(`{"type":"response.incomplete","response":{"incomplete_details":{"reason":"reasoning_deadline_exceeded"}}}`),
+		"final: the service interrupted"},
+	// All items end together, as in llama.cpp.
+	{OpenAIResponses, events(`{"type":"response.output_item.added","item":{"type":"message"}}`, `{"type":"response.output_text.delta","delta":"a"}`,
+		`{"type":"response.output_item.added","item":{"type":"message"}}`, `{"type":"response.output_text.delta","delta":"b"}`,
+		`{"type":"response.completed","response":{"output":[{"type":"message","phase":"commentary","content":[{"text":"a"}]},`+
+			`{"type":"message","content":[{"text":"b"}]},{"type":"new","a":1},{"type":"function_call","call_id":"1","name":"f"}]}}`),
+		`"a\n\nb" {"content":"a","phase":"commentary", {"content":"b","role" {"type":"new","a":1} "function_call"`},
 	{OpenAIResponses, events(`{"type":"error","code":"invalid_prompt","message":"no"}`), "final: the service reported an error: no"},
 	{Anthropic, anthropicStream("tool_use", toolBlock, `{"type":"new","delta":1}`,
 		`{"type":"content_block_start","index":1,"content_block":{"type":"redacted_thinking","data":"x"}}`),
-		`f({"a":1}) {3 4} {"type":"redacted_thinking","data":"x"}`},
+		`f({"a":1}) {3 4} {"data":"x","type":"redacted_thinking"}`},
 	{Anthropic, anthropicStream("schema_enforcement_failed", toolBlock), "retry: the model wrote an invalid"},
 	{Anthropic, anthropicStream("refusal", toolBlock), `refusal "" {3 4}`},
 	{Anthropic, anthropicStream("end_turn", `{"type":"content_block_delta","index":3}`), "final: an event continues"},
@@ -119,11 +131,47 @@ func summarize(t *testing.T, api API, from io.Reader) (summary string, a Answer)
 	return fmt.Sprintf("%s {%d %d} cached=%d", summary, a.Usage.InputTokens, a.Usage.OutputTokens, a.Usage.CachedTokens), a
 }
 
+// nextRequest returns the body of the request with the results of a message's calls.
+func nextRequest(t *testing.T, m Model, message Message) string {
+	t.Helper()
+	p := Prompt{Messages: []Message{{Role: RoleUser, Text: "?"}, message}}
+	for _, call := range message.ToolCalls {
+		p.Messages = append(p.Messages, Message{Role: RoleTool, CallID: call.ID})
+	}
+	c, err := m.newConversation(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, request := protocols[m.API].request(m, c)
+	body, err := marshal(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
+
+// Releases up to 0.5 have stored such messages in runs that wait for a tool.
+func TestModel_sendsAStoredState(t *testing.T) {
+	for _, api := range APIs() {
+		var m Message
+		stored := `{"role":"assistant","text":"rebuilt","tool_calls":[{"id":"a b","name":"f","arguments":"{}"}],` +
+			`"state":{"api":"` + string(api) + `","model":"m","items":[{"stored":1}]}}`
+		if err := json.Unmarshal([]byte(stored), &m); err != nil {
+			t.Fatal(err)
+		}
+		own, other := nextRequest(t, Model{API: api, Name: "m"}, m), nextRequest(t, Model{API: api}, m)
+		if !strings.Contains(own, `{"stored":1}`) || strings.Contains(own, "rebuilt") || strings.Contains(own, ownIDPrefix) ||
+			strings.Contains(other, "stored") || !strings.Contains(other, "rebuilt") {
+			t.Errorf("%s: its model got %s, and another %s", api, own, other)
+		}
+	}
+}
+
 func TestDecoder(t *testing.T) {
 	for _, c := range recordings {
 		got, a := summarize(t, c.api, strings.NewReader(c.input))
-		if a.State != nil {
-			got += fmt.Sprintf(" %s", a.State.Items)
+		if a.ToolCalls != nil {
+			got += " " + nextRequest(t, Model{API: c.api}, a.Message)
 		}
 		rest := got
 		for word := range strings.FieldsSeq(c.want) {
@@ -193,7 +241,10 @@ func FuzzDecoder(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, input string) {
 		for _, api := range APIs() {
-			whole, _ := summarize(t, api, strings.NewReader(input))
+			whole, a := summarize(t, api, strings.NewReader(input))
+			if a.ToolCalls != nil {
+				nextRequest(t, Model{API: api}, a.Message)
+			}
 			if split, _ := summarize(t, api, iotest.OneByteReader(strings.NewReader(input))); whole != split {
 				t.Errorf("%s: %s at once, but %s byte by byte", api, whole, split)
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"strings"
+	"unicode/utf8"
 )
 
 // foreignSignature is Gemini's documented signature for a call that another model made.
@@ -12,14 +13,10 @@ const foreignSignature = "skip_thought_signature_validator"
 func geminiRequest(m Model, c *conversation) (string, object) {
 	list := alternation{partsMember: "parts", textPart: geminiText}
 	for _, t := range c.turns {
-		switch {
-		case t.Role == RoleUser:
+		if t.Role == RoleUser {
 			list.add("user", t.content(geminiFile, geminiText)...)
-		case t.state != nil:
-			list.add("model", t.state...)
-		default:
-			list.add("model", geminiParts(t)...)
 		}
+		list.add("model", geminiParts(t.blocks)...)
 		for i, r := range t.results {
 			response := object{"output": r.Text}
 			if r.IsError {
@@ -56,15 +53,57 @@ func geminiFile(f File) any {
 	return object{"inlineData": object{"mimeType": f.MediaType, "data": f.Data}}
 }
 
-func geminiParts(t turn) []any {
-	parts := t.content(geminiFile, geminiText)
-	for i, c := range t.ToolCalls {
-		part := object{"functionCall": geminiFunction(c, "args", c.argumentObject())}
-		if i == 0 {
-			part["thoughtSignature"] = cmp.Or(t.signature, foreignSignature)
+func geminiParts(blocks []ownBlock) (parts []any) {
+	defaultSignature := foreignSignature // only the first call needs one
+	for _, b := range blocks {
+		switch b.Kind {
+		case BlockOpaque:
+			parts = append(parts, b.Raw)
+		case BlockCall:
+			part := object{"functionCall": geminiFunction(b.Call, "args", b.Call.argumentObject())}
+			if signature := cmp.Or(b.Google.Signature, defaultSignature); signature != "" {
+				part["thoughtSignature"] = signature
+			}
+			parts, defaultSignature = append(parts, part), ""
+		default:
+			parts = append(parts, geminiTexts(b)...)
 		}
-		parts = append(parts, part)
 	}
+	return parts
+}
+
+// signedRange is a piece of a block's text that came as a part with a signature. It may be empty.
+type signedRange struct {
+	From      int    `json:"from"`
+	To        int    `json:"to"`
+	Signature string `json:"signature"`
+}
+
+// geminiTexts returns the parts of a text or thought. A signature must stay in its own part.
+func geminiTexts(b ownBlock) (parts []any) {
+	add := func(text, signature string) {
+		part := object{"text": text}
+		if b.Kind == BlockReasoning {
+			part["thought"] = true
+		}
+		if signature != "" {
+			part["thoughtSignature"] = signature
+		}
+		if text != "" || signature != "" { // the API refuses an empty part
+			parts = append(parts, part)
+		}
+	}
+	at := 0
+	for _, r := range b.Own.Signed {
+		if r.From < at || r.To < r.From || r.To > len(b.Text) ||
+			!utf8.ValidString(b.Text[at:r.From]) || !utf8.ValidString(b.Text[r.From:r.To]) {
+			break // the text was edited
+		}
+		add(b.Text[at:r.From], "")
+		add(b.Text[r.From:r.To], r.Signature)
+		at = r.To
+	}
+	add(b.Text[at:], "")
 	return parts
 }
 
@@ -76,9 +115,6 @@ func geminiFunction(c ToolCall, member string, value any) object {
 	}
 	return o
 }
-
-// geminiState returns the parts as they came, since a signature must stay in its part.
-func geminiState(d *decoder, _ Message) []any { return anyList(d.items) }
 
 func (d *decoder) decodeGemini(e event) {
 	if e.notJSON {
@@ -134,16 +170,53 @@ func (d *decoder) addGeminiPart(raw json.RawMessage) {
 		} `json:"functionCall"`
 	}
 	d.parse(string(raw), &part)
+	if !d.reserve(len(part.Signature)) {
+		part.Signature = ""
+	}
 	switch {
 	case part.Call != nil:
-		call := d.addCall(part.Call.ID, part.Call.Name, string(part.Call.Args))
-		call.metadata.Google.Signature = part.Signature
+		b := d.addBlock(BlockCall)
+		b.call = d.addCall(part.Call.ID, part.Call.Name, string(part.Call.Args))
+		b.metadata.Google.Signature = part.Signature
 	case part.Thought:
-		d.addReasoning(new(stringJoiner).decode(string(part.Text)))
-	default:
-		d.addText(part.Text)
+		b := d.current
+		if b == nil || b.kind != BlockReasoning {
+			b = d.addBlock(BlockReasoning)
+		}
+		from := b.text.Len()
+		d.addThought(b, new(stringJoiner).decode(string(part.Text)))
+		b.returned = true
+		d.sign(b, from, part.Signature)
+	case part.Text != nil || part.Signature != "" && len(members(raw)) == 1:
+		b := d.geminiTextBlock()
+		from := b.text.Len()
+		d.addText(b, part.Text)
+		d.sign(b, from, part.Signature)
+	case len(members(raw)) > 0:
+		d.addOpaqueBlock(raw)
 	}
-	if string(part.Text) != `""` || part.Signature != "" { // the API refuses an empty part
-		d.keepItem(raw)
+}
+
+func members(raw json.RawMessage) (all map[string]json.RawMessage) {
+	_ = json.Unmarshal(raw, &all) // any other value has none
+	return all
+}
+
+// geminiTextBlock returns the block for the next text. Thoughts may come in the middle of a
+// sentence, so they don't end one.
+func (d *decoder) geminiTextBlock() *partialBlock {
+	if d.current != nil && d.current.kind == BlockText {
+		return d.current
+	}
+	if n := len(d.blocks); n > 1 && d.blocks[n-1].kind == BlockReasoning && d.blocks[n-2] == d.lastText {
+		return d.lastText
+	}
+	return d.addBlock(BlockText)
+}
+
+// sign gives the end of a block's text a signature, unless that is empty.
+func (d *decoder) sign(b *partialBlock, from int, signature string) {
+	if signature != "" && d.reserve(itemOverhead) {
+		b.metadata.Own.Signed = append(b.metadata.Own.Signed, signedRange{from, b.text.Len(), signature})
 	}
 }

@@ -2,7 +2,6 @@ package modelapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -22,7 +21,10 @@ const (
 	FinishFiltered  FinishReason = "content_filter" // the service blocked the prompt or the answer
 	FinishOther     FinishReason = "other"
 
-	finishInvalid FinishReason = "invalid" // becomes an error
+	// These become errors.
+	finishInvalid     FinishReason = "invalid"
+	finishInterrupted FinishReason = "interrupted" // by the service, so a retry may succeed
+	finishFailed      FinishReason = "failed"      // a retry would cost as much, and end the same way
 )
 
 // maxKeepAlive is how long after an event comments count as a sign of life.
@@ -32,6 +34,7 @@ const maxKeepAlive = 10 * time.Minute
 type Delta struct {
 	Text, Reasoning string
 	KeepAlive       bool // it is only a comment, so the model may not have begun
+	Thinking        bool // the model reasons without showing it, so the next event may be far off
 }
 
 // Answer is the result of Generate.
@@ -56,17 +59,16 @@ type protocol struct {
 	// forbidCalls changes a request with tools so that the model calls none.
 	forbidCalls func(body object)
 	decode      func(*decoder, event)
-	// state returns the items of State for a complete answer with tool calls.
-	state func(*decoder, Message) []any
+	end         func(*decoder) // completes the decoder's blocks
 }
 
 var protocols = map[API]protocol{
-	OpenAI:          {openAIRequest, forbidOpenAICalls, (*decoder).decodeOpenAI, openAIState},
-	OpenAIResponses: {responsesRequest, forbidOpenAICalls, (*decoder).decodeResponses, responsesState},
-	Anthropic: {anthropicRequest, forbidAnthropicCalls, (*decoder).decodeAnthropic,
-		anthropicState},
-	Gemini: {geminiRequest, forbidGeminiCalls, (*decoder).decodeGemini, geminiState},
-	Ollama: {ollamaRequest, forbidOllamaCalls, (*decoder).decodeOllama, ollamaState},
+	OpenAI: {openAIRequest, forbidOpenAICalls, (*decoder).decodeOpenAI, (*decoder).endOpenAI},
+	OpenAIResponses: {responsesRequest, forbidOpenAICalls, (*decoder).decodeResponses,
+		(*decoder).endResponses},
+	Anthropic: {anthropicRequest, forbidAnthropicCalls, (*decoder).decodeAnthropic, func(*decoder) {}},
+	Gemini:    {geminiRequest, forbidGeminiCalls, (*decoder).decodeGemini, func(*decoder) {}},
+	Ollama:    {ollamaRequest, forbidOllamaCalls, (*decoder).decodeOllama, (*decoder).endOllama},
 }
 
 // Generate asks for the next message of a conversation. It calls onEvent for each event of the
@@ -103,6 +105,7 @@ func (m Model) Generate(ctx context.Context, client *http.Client, prompt Prompt,
 		if failed && c.hasFiles() {
 			failure.blameFiles()
 		}
+		answer.OmitsReasoning = err == nil && c.omitsReasoning()
 		return answer, err
 	}
 }
@@ -111,7 +114,7 @@ func (m Model) Generate(ctx context.Context, client *http.Client, prompt Prompt,
 func (m Model) send(ctx context.Context, client *http.Client, c *conversation,
 	onEvent func(Delta) error,
 ) (Answer, error) {
-	options, _ := m.options() // checked by Validate
+	options, _ := m.options() // a copy, since merge changes nested objects
 	path, request := protocols[m.API].request(m, c)
 	if merge(request, options); c.noToolCalls && len(c.tools) > 0 {
 		protocols[m.API].forbidCalls(request)
@@ -138,7 +141,7 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 	var stopped error
 	s.reader.onComment = func() error {
 		if time.Since(waitingSince) < maxKeepAlive {
-			stopped = onEvent(Delta{KeepAlive: true})
+			stopped = onEvent(Delta{KeepAlive: true, Thinking: s.thinksSilently()})
 		}
 		return stopped
 	}
@@ -168,7 +171,8 @@ func (m Model) readAnswer(ctx context.Context, body io.Reader, onEvent func(Delt
 		if failure != nil {
 			return Answer{Usage: s.usage}, m.redact(failure)
 		}
-		delta := Delta{Text: s.newText.String(), Reasoning: s.newReasoning.String()}
+		delta := Delta{Text: s.newText.String(), Reasoning: s.newReasoning.String(),
+			Thinking: s.thinksSilently()}
 		if err := onEvent(delta); err != nil {
 			return Answer{Usage: s.usage}, err
 		}
@@ -187,8 +191,7 @@ func streamError(ctx context.Context, err error) *Error {
 
 // answer returns the result of a stream that has ended.
 func (m Model) answer(d *decoder) (Answer, *Error) {
-	a := Answer{Message: Message{Role: RoleAssistant, Text: d.text.String(), Thoughts: m.thoughts(d)},
-		Reasoning: d.reasoning.String(), Finish: d.finishReason(), ServiceReason: d.reason,
+	a := Answer{Reasoning: d.reasoning.String(), Finish: d.finishReason(), ServiceReason: d.reason,
 		Usage: d.usage}
 	switch {
 	case d.reason == "":
@@ -196,22 +199,12 @@ func (m Model) answer(d *decoder) (Answer, *Error) {
 	case a.Finish == finishInvalid || a.Finish == FinishToolCalls && len(d.calls) == 0:
 		return a, &Error{Code: d.reason, Retryable: true,
 			Message: "the model wrote an invalid tool call or answer, with the reason " + d.reason}
-	case a.Finish != FinishToolCalls:
-		a.ContextFull = m.filledContext(a)
-		return a, nil
+	case a.Finish == finishInterrupted || a.Finish == finishFailed:
+		err := d.interruption()
+		return a, &Error{Code: d.reason, Message: err.Error(), Err: err,
+			Retryable: a.Finish == finishInterrupted}
 	}
-	a.ToolCalls = d.toolCalls()
-	if meta := d.calls[0].metadata; meta != (metadata{}) {
-		a.ToolCalls[0].Metadata = m.encodeMetadata(meta)
-	}
-	items, err := marshal(protocols[m.API].state(d, a.Message))
-	a.State = &State{API: m.API, Model: m.Name}
-	if err == nil {
-		err = json.Unmarshal(items, &a.State.Items)
-	}
-	if err != nil {
-		return a, &Error{Message: "encode the model's state: " + err.Error()}
-	}
+	a.Message, a.ContextFull = m.message(d, a.Finish == FinishToolCalls), m.filledContext(a)
 	return a, nil
 }
 

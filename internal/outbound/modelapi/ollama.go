@@ -11,13 +11,7 @@ func ollamaRequest(m Model, c *conversation) (string, object) {
 		messages = append(messages, object{"role": "system", "content": c.system})
 	}
 	for _, t := range c.turns {
-		if messages = append(messages, t.state...); t.state == nil {
-			message := ollamaMessage(t.Message)
-			if t.thoughts != nil {
-				message["thinking"] = t.thoughts[0].text
-			}
-			messages = append(messages, message)
-		}
+		messages = append(messages, ollamaMessage(t))
 		for i, r := range t.results {
 			messages = append(messages, object{"role": "tool", "tool_name": t.ToolCalls[i].Name,
 				"content": r.resultText()})
@@ -37,30 +31,33 @@ func ollamaRequest(m Model, c *conversation) (string, object) {
 // forbidOllamaCalls removes the tools, since the API has no tool_choice.
 func forbidOllamaCalls(body object) { delete(body, "tools") }
 
-func ollamaMessage(m Message) object {
-	o := object{"role": m.Role, "content": m.Text}
-	for _, f := range m.Files {
+func ollamaMessage(t turn) any {
+	if t.hasState {
+		return t.blocks[0].Raw
+	}
+	o := object{"role": t.Role, "content": t.Text}
+	if t.Role == RoleAssistant {
+		o["content"] = t.flatContent()
+	}
+	for _, f := range t.Files {
 		images, _ := o["images"].([][]byte)
 		o["images"] = append(images, f.Data)
 	}
 	var calls []object
-	for _, c := range m.ToolCalls {
-		calls = append(calls, object{"function": object{"name": c.Name, "arguments": c.argumentObject()}})
-	}
-	if calls != nil {
-		o["tool_calls"] = calls
+	for _, b := range t.blocks {
+		if b.Kind == BlockCall {
+			calls = append(calls,
+				object{"function": object{"name": b.Call.Name, "arguments": b.Call.argumentObject()}})
+			o["tool_calls"] = calls
+		}
+		if b.Kind == BlockReasoning && b.Own.Form == "" {
+			o["thinking"] = b.Text
+		}
 	}
 	return o
 }
 
-func ollamaState(d *decoder, m Message) []any {
-	m.Text = d.think.held.String() + m.Text
-	o := ollamaMessage(m)
-	if d.reasoning.Len() > 0 {
-		o["thinking"] = d.reasoning.String()
-	}
-	return []any{o}
-}
+func (d *decoder) endOllama() { d.endFlatMessage(d.reasoning.Len() > 0, nil) }
 
 func (d *decoder) decodeOllama(e event) {
 	var v struct {

@@ -27,8 +27,14 @@ func openAIRequest(m Model, c *conversation) (string, object) {
 			mistralModel.MatchString(m.Name) { // which refuses a question directly after a result
 			messages = append(messages, object{"role": "assistant", "content": "(No answer.)"})
 		}
-		if messages = append(messages, t.state...); t.state == nil {
-			messages = append(messages, m.openAITurn(t, c.needsReasoning))
+		switch {
+		case t.hasState:
+			messages = append(messages, t.blocks[0].Raw)
+		case t.Role == RoleAssistant:
+			messages = append(messages, m.openAIAnswer(t, c.needsReasoning))
+		default:
+			messages = append(messages,
+				object{"role": t.Role, "content": c.openAIQuestion(t, m.openAIFile, textPart)})
 		}
 		for _, r := range t.results {
 			messages = append(messages, object{"role": "tool", "tool_call_id": r.CallID,
@@ -46,21 +52,59 @@ func openAIRequest(m Model, c *conversation) (string, object) {
 	return "/chat/completions", body
 }
 
-// openAITurn encodes a turn that has no state.
-func (m Model) openAITurn(t turn, needsReasoning bool) object {
-	o := openAIMessage(t.Message, nil)
-	switch {
-	case len(t.Files) > 0:
-		o["content"] = t.content(m.openAIFile, textPart)
-	case t.thoughts != nil && t.thoughts[0].text != "":
-		o["reasoning_content"] = t.thoughts[0].text
-	case needsReasoning && t.Role == RoleAssistant:
+// openAIQuestion returns the content of a user's turn in both of OpenAI's APIs.
+//
+// Newer models look for a cached beginning only at breakpoints, and put one at the end. That is
+// never found again if the app adds something to the current question only.
+func (c *conversation) openAIQuestion(t turn, file func(File) any, text func(string) any) any {
+	marked := c.options["prompt_cache_options"] != nil
+	if len(t.Files) == 0 && !marked {
+		return t.Text
+	}
+	parts := t.content(file, text)
+	if last, ok := parts[len(parts)-1].(object); ok && marked {
+		last["prompt_cache_breakpoint"] = object{"mode": "explicit"}
+	}
+	return parts
+}
+
+func (m Model) openAIAnswer(t turn, needsReasoning bool) object {
+	o := object{"role": t.Role, "content": nil}
+	if content := t.flatContent(); content != "" {
+		o["content"] = content
+	}
+	var calls []object
+	for _, b := range t.blocks {
+		if b.Kind == BlockCall {
+			calls = append(calls, m.openAICall(b, calls == nil))
+			o["tool_calls"] = calls
+		}
+		if b.Kind == BlockReasoning && b.Own.Form == "" {
+			o["reasoning_content"] = b.Text
+		}
+		if b.Kind == BlockReasoning && b.OpenRouter.Details != nil {
+			o["reasoning_details"] = b.OpenRouter.Details
+		}
+	}
+	if text, _ := o["reasoning_content"].(string); text == "" && needsReasoning {
 		o["reasoning_content"] = " "
 	}
-	if calls, ok := o["tool_calls"].([]object); ok && strings.Contains(m.URL, ".googleapis.com/") {
-		calls[0]["extra_content"] = object{"google": object{"thought_signature": foreignSignature}}
-	}
 	return o
+}
+
+func (m Model) openAICall(b ownBlock, first bool) object {
+	call := object{"id": b.Call.ID, "type": "function",
+		"function": object{"name": b.Call.Name, "arguments": string(b.Call.argumentObject())}}
+	signature := b.Google.Signature
+	if first && strings.Contains(m.URL, ".googleapis.com/") {
+		signature = cmp.Or(signature, foreignSignature)
+	}
+	if b.Raw != nil {
+		call["extra_content"] = b.Raw
+	} else if signature != "" {
+		call["extra_content"] = object{"google": object{"thought_signature": signature}}
+	}
+	return call
 }
 
 // textPart returns a text in the format of OpenAI and Anthropic.
@@ -89,40 +133,20 @@ func addFunctionTools(body object, tools []Tool) {
 
 func forbidOpenAICalls(body object) { body["tool_choice"] = "none" }
 
-// openAIMessage encodes a message. received is nil, or has its calls as they arrived.
-func openAIMessage(m Message, received []*partialCall) object {
-	o := object{"role": m.Role, "content": m.Text}
-	var calls []object
-	for i, c := range m.ToolCalls {
-		calls = append(calls, object{"id": c.ID, "type": "function",
-			"function": object{"name": c.Name, "arguments": string(c.argumentObject())}})
-		if received != nil && received[i].extra != nil {
-			calls[i]["extra_content"] = received[i].extra // Gemini's thought signature
-		}
-	}
-	if calls != nil {
-		o["tool_calls"] = calls
-	}
-	if m.Text == "" {
-		o["content"] = nil
-	}
-	return o
-}
+func (d *decoder) endOpenAI() { d.endFlatMessage(d.openAI.returnReasoning, d.storedDetails()) }
 
-func openAIState(d *decoder, m Message) []any {
-	m.Text = d.think.held.String() + m.Text
-	o := openAIMessage(m, d.calls)
-	var details []object
-	for _, detail := range d.openAI.details {
-		details = append(details, detail.members)
+// takeExtraContent keeps the extra_content of a call, which is usually Gemini's signature.
+func (b *partialBlock) takeExtraContent(extra json.RawMessage) {
+	var content struct {
+		Google struct {
+			Signature string `json:"thought_signature"`
+		} `json:"google"`
 	}
-	if details != nil {
-		o["reasoning_details"] = details
+	if json.Unmarshal(extra, &content) == nil && content.Google.Signature != "" {
+		b.metadata.Google.Signature = content.Google.Signature
+	} else if extra != nil {
+		b.raw, b.returned = extra, true
 	}
-	if d.openAI.returnReasoning {
-		o["reasoning_content"] = d.reasoning.String()
-	}
-	return []any{o}
 }
 
 type openAIProgress struct {
@@ -182,7 +206,10 @@ func (d *decoder) decodeOpenAI(e event) {
 			d.addReasoningDetail(detail)
 		}
 		d.addContent(delta.Content)
-		d.refused = d.addText(delta.Refusal) != "" || d.refused
+		if text := d.decodeText(delta.Refusal); text != "" && d.reserve(len(text)) {
+			d.addToAnswer(text)
+			d.refused = true
+		}
 		for _, call := range delta.ToolCalls {
 			d.addCallDelta(call)
 		}

@@ -40,10 +40,14 @@ type Message struct {
 
 	Files []File `json:"-"` // for RoleUser
 
-	// These are for RoleAssistant.
-	Thoughts  []Thought  `json:"thoughts,omitempty"`
-	ToolCalls []ToolCall `json:"tool_calls,omitempty"`
-	State     *State     `json:"state,omitempty"`
+	// These are for RoleAssistant. Use Blocks and WithBlocks to keep their order.
+	Thoughts  []Thought     `json:"thoughts,omitempty"`
+	ToolCalls []ToolCall    `json:"tool_calls,omitempty"`
+	Layout    []layoutEntry `json:"layout,omitempty"`
+	State     *State        `json:"state,omitempty"`
+	// OmitsReasoning is set if the service has refused the reasoning of earlier messages, so that this
+	// one was written without it. Later requests leave it out too.
+	OmitsReasoning bool `json:"omits_reasoning,omitempty"`
 
 	// These are for RoleTool.
 	CallID  string `json:"call_id,omitempty"`
@@ -57,13 +61,12 @@ type ToolCall struct {
 	// which should be a JSON object, may be any text.
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`
-	// Metadata is like that of a Thought.
+	// Metadata is like that of a Block.
 	Metadata json.RawMessage `json:"metadata,omitempty"`
 }
 
-// State is a message with tool calls in its API's own format, with the signed or encrypted
-// reasoning that must come back with the results. It replaces the message's text and calls in
-// requests to the same model, and is ignored for any other. It must never come from a user.
+// State is a message with tool calls in its API's own format, as releases up to 0.5 have stored it
+// in runs. It replaces the message's blocks in requests to the same model.
 type State struct {
 	API   API               `json:"api"`
 	Model string            `json:"model"`
@@ -84,35 +87,37 @@ var toolName = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,63}$`)
 
 // conversation is a prompt in the form that all APIs accept.
 type conversation struct {
-	system string
-	turns  []turn // none is empty, and the last one is the user's or has results
-	tools  []Tool
-	schema json.RawMessage // for the service to enforce
+	system  string
+	turns   []turn // none is empty, and the last one is the user's or has results
+	tools   []Tool
+	schema  json.RawMessage // for the service to enforce
+	options object          // of the model
 
 	noToolCalls, noTruncation bool
 	needsReasoning            bool // each message of the assistant must have reasoning_content
+	droppedReasoning          bool // after a refusal
 }
 
 // turn is a message of the user or the assistant.
 type turn struct {
 	Message
-	state   []any     // the items of a State that is of this model
 	results []Message // one for each call, in the same order
 
-	// These are for a turn without a state.
-	thoughts  []ownThought
-	signature string // Gemini's, of the first call
+	// These are for the assistant.
+	blocks   []ownBlock
+	hasState bool // the blocks are the items of a State
 }
 
 func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 	c = &conversation{noToolCalls: p.NoToolCalls, noTruncation: p.NoTruncation}
+	c.options, _ = m.options() // checked by Validate
 	if c.tools, err = checkTools(p.Tools); err != nil {
 		return nil, err
 	}
 	var system []string
 	for rest := p.Messages; len(rest) > 0; {
 		t := turn{Message: rest[0]}
-		if rest = rest[1:]; strings.TrimSpace(t.Text) == "" {
+		if rest = rest[1:]; len(t.ToolCalls) == 0 && strings.TrimSpace(t.Text) == "" {
 			t.Text = ""
 		}
 		switch {
@@ -143,14 +148,34 @@ func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 			c.schema = p.Schema
 		}
 	}
+	m.prepareAnswers(c.turns)
 	c.system, c.turns = strings.Join(system, "\n\n"), joinTexts(c.turns)
-	for i := range c.turns {
-		if c.turns[i].Role == RoleAssistant {
-			m.restoreReasoning(&c.turns[i])
+	return c, nil
+}
+
+// prepareAnswers gives the assistant's turns their blocks. The result for a turn doesn't depend on
+// the later ones, unless one of those omits reasoning.
+func (m Model) prepareAnswers(turns []turn) {
+	ids, withReasoning := callIDs{used: make(map[string]bool)}, 0
+	for i := range turns {
+		t := &turns[i]
+		if t.Role != RoleAssistant {
+			continue
+		}
+		s := t.State
+		t.hasState = s != nil && s.API == m.API && s.Model == m.Name && len(s.Items) > 0
+		m.repairCalls(t, &ids)
+		if t.blocks = m.ownBlocks(t.Message); t.hasState {
+			t.blocks = nil
+			for _, item := range s.Items {
+				t.blocks = append(t.blocks, ownBlock{Block: Block{Kind: BlockOpaque, Raw: item}})
+			}
+		}
+		if t.OmitsReasoning {
+			dropReasoning(turns[withReasoning:i])
+			withReasoning = i
 		}
 	}
-	m.repairCalls(c.turns)
-	return c, nil
 }
 
 // takeResults takes the results of the turn's calls from the following messages.
@@ -185,12 +210,23 @@ func joinTexts(turns []turn) (joined []turn) {
 		for ; t.results == nil && n < len(turns) && turns[n].Role == t.Role &&
 			turns[n].results == nil; n++ {
 			texts, t.Files = append(texts, turns[n].Text), slices.Concat(t.Files, turns[n].Files)
+			t.blocks = append(t.blocks, turns[n].blocks...)
 		}
 		texts = slices.DeleteFunc(texts, func(text string) bool { return text == "" })
-		t.Text = strings.Join(texts, "\n\n")
+		t.Text, t.blocks = strings.Join(texts, TextSeparator), joinPlainTexts(t.blocks)
 		joined, turns = append(joined, t), turns[n:]
 	}
 	return joined
+}
+
+// question returns the index of the user's last turn, or 0 if there is none.
+func (c *conversation) question() int {
+	for i, t := range slices.Backward(c.turns) {
+		if t.Role == RoleUser {
+			return i
+		}
+	}
+	return 0
 }
 
 func checkTools(tools []Tool) (checked []Tool, err error) {
@@ -266,11 +302,4 @@ func (a *alternation) add(role string, parts ...any) {
 	last := a.messages[len(a.messages)-1]
 	before, _ := last[a.partsMember].([]any)
 	last[a.partsMember] = append(before, parts...)
-}
-
-func anyList[T any](items []T) (list []any) {
-	for _, item := range items {
-		list = append(list, item)
-	}
-	return list
 }

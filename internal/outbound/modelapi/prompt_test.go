@@ -3,7 +3,9 @@ package modelapi_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,7 +94,7 @@ func TestModel_Generate_EarlierReasoning(t *testing.T) {
 	forEachAPI(t, func(t *testing.T, s *modeltest.Server, m modelapi.Model) {
 		s.Script(modeltest.Reply{Reasoning: "Hmm", ToolCalls: calls[:1]})
 		a := mustGenerate(t, m, question)
-		if a.State = nil; len(a.Thoughts) != 1 || a.Thoughts[0].Text != "Hmm" {
+		if len(a.Thoughts) != 1 || a.Thoughts[0].Text != "Hmm" {
 			t.Fatalf("got %+v", a)
 		}
 		stored, _ := json.Marshal(a.Message)
@@ -131,13 +133,48 @@ func TestModel_Generate_AdaptsOnlyOnce(t *testing.T) {
 	m := s.Model(modelapi.Anthropic)
 	s.Script(modeltest.Reply{Reasoning: "Hmm", ToolCalls: calls[:1]})
 	p := laterTurn(mustGenerate(t, m, question).Message)
-	p.Messages[1].State, p.Schema = nil, json.RawMessage(`{"type":"string"}`)
+	p.Messages, p.Schema = p.Messages[:6], json.RawMessage(`{"type":"string"}`) // the second call is of the current turn
 	s.OnRequest(func(modeltest.Request) *modeltest.Failure {
 		return &modeltest.Failure{Status: 400, Message: "schema, signature"}
 	})
 	_, err := m.Generate(t.Context(), http.DefaultClient, p, ignore)
 	if !mustFail(t, err).BadInput || len(s.Requests()) != 5 || strings.Contains(lastRequest(s).Body, modeltest.Signature) {
 		t.Errorf("%v after %d requests", err, len(s.Requests()))
+	}
+}
+
+// After a refusal, reasoning stays out of later requests. Each would otherwise be refused first, and lose the newer reasoning too.
+func TestModel_Generate_RemembersARefusal(t *testing.T) {
+	s := modeltest.Start(t)
+	m, p := s.Model(modelapi.Anthropic), question
+	for turn := range 4 {
+		if s.Script(modeltest.Reply{Reasoning: fmt.Sprint("Hmm", turn), Text: []string{"Rain."}}); turn == 1 {
+			s.Fail(modeltest.Failure{Status: 400, Message: "invalid signature"})
+		}
+		p.Messages = append(slices.Clip(p.Messages), mustGenerate(t, m, p).Message, question.Messages[0])
+	}
+	if body := lastRequest(s).Body; len(s.Requests()) != 5 || strings.Contains(body, "Hmm0") || strings.Count(body, "Hmm") != 2 {
+		t.Errorf("request %d was %s", len(s.Requests()), body)
+	}
+}
+
+func TestModel_Generate_CacheBreakpoints(t *testing.T) {
+	s := modeltest.Start(t)
+	p := modelapi.Prompt{Messages: []modelapi.Message{{Role: "user", Text: "a"}, {Role: "assistant", Text: "b"}, {Role: "user", Text: "c"}}}
+	const explicit = `{"prompt_cache_breakpoint":{"mode":"explicit"},"text":"a",`
+	for api, test := range map[modelapi.API]struct{ options, want string }{
+		modelapi.Anthropic:       {`{"cache_control":{"type":"ephemeral"}}`, `{"cache_control":{"type":"ephemeral"},"text":"b",`},
+		modelapi.OpenAI:          {`{"prompt_cache_options":{"mode":"implicit"}}`, explicit},
+		modelapi.OpenAIResponses: {`{"prompt_cache_options":{"mode":"implicit"}}`, explicit},
+	} {
+		m := s.Model(api)
+		if mustGenerate(t, m, p); strings.Contains(lastRequest(s).Body, "cache") {
+			t.Errorf("%s without options: %s", api, lastRequest(s).Body)
+		}
+		m.Options = test.options
+		if mustGenerate(t, m, p); !strings.Contains(lastRequest(s).Body, test.want) {
+			t.Errorf("%s: %s", api, lastRequest(s).Body)
+		}
 	}
 }
 

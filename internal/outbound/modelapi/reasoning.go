@@ -29,6 +29,39 @@ const (
 type thinkBlock struct {
 	phase thinkPhase
 	held  strings.Builder // the content that is not part of the answer
+	shown int             // the length of the reasoning that takeNew has returned
+}
+
+// reasoning returns the text between the tags so far, if the content has begun with a block.
+func (b *thinkBlock) reasoning() (text string, ok bool) {
+	_, text, ok = strings.Cut(b.held.String(), thinkStart)
+	if b.phase != inThink {
+		return strings.TrimSuffix(text, thinkEnd), ok
+	}
+	for n := len(thinkEnd) - 1; n > 0; n-- {
+		if before, found := strings.CutSuffix(text, thinkEnd[:n]); found {
+			return before, ok
+		}
+	}
+	return text, ok
+}
+
+// takeNew returns the reasoning that has arrived since the last call.
+func (b *thinkBlock) takeNew() string {
+	text, _ := b.reasoning()
+	added := text[min(b.shown, len(text)):]
+	b.shown = len(text)
+	return added
+}
+
+// flatContent returns the content of an assistant's turn as one text.
+func (t turn) flatContent() string {
+	for _, b := range t.blocks {
+		if b.Kind == BlockReasoning && b.Own.Form == formThink {
+			return thinkStart + b.Text + thinkEnd + textOfBlocks(t.blocks)
+		}
+	}
+	return textOfBlocks(t.blocks)
 }
 
 // split takes the next piece of the content, and returns what it adds to the answer.
@@ -89,6 +122,7 @@ func (d *decoder) addContent(content json.RawMessage) {
 	for _, piece := range pieces {
 		if text := d.decodeText(piece); d.reserve(len(text)) {
 			d.addToAnswer(d.think.split(text))
+			d.newReasoning.WriteString(d.think.takeNew())
 		}
 	}
 }
@@ -119,6 +153,28 @@ func textParts(content json.RawMessage) (texts []json.RawMessage, ok bool) {
 type reasoningDetail struct {
 	members object
 	text    strings.Builder
+}
+
+// storedDetail is a complete reasoningDetail, with the members that OpenRouter documents.
+type storedDetail struct {
+	Data      string `json:"data,omitempty"`
+	Format    string `json:"format,omitempty"`
+	ID        string `json:"id,omitempty"`
+	Index     *int   `json:"index,omitempty"`
+	Signature string `json:"signature,omitempty"`
+	Summary   string `json:"summary,omitempty"`
+	Text      string `json:"text,omitempty"`
+	Type      string `json:"type,omitempty"`
+}
+
+func (d *decoder) storedDetails() (details []storedDetail) {
+	for _, detail := range d.openAI.details {
+		var stored storedDetail
+		data, _ := marshal(detail.members) // they were decoded from JSON
+		_ = json.Unmarshal(data, &stored)  // a member of another type is left out
+		details = append(details, stored)
+	}
+	return details
 }
 
 // detailText has the member that arrives in pieces, by the type of the item.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Earlier turns may be another model's, or edited by a user. A service that refuses one would
@@ -12,6 +13,7 @@ import (
 
 var (
 	usualCallID   = regexp.MustCompile(`^[\w.:-]{1,40}$`)
+	ownCallID     = regexp.MustCompile(`^[!-~]+$`) // gateways put signatures into theirs
 	mistralCallID = regexp.MustCompile(`^[a-zA-Z0-9]{9}$`)
 	mistralModel  = regexp.MustCompile(`(?i)[sx]tral`) // also Devstral, Pixtral and so on
 
@@ -20,26 +22,40 @@ var (
 	missingReasoning = regexp.MustCompile(`reasoning_content.*(passed back|missing)`)
 )
 
-// repairCalls replaces the ids and names of calls that the service would refuse.
-func (m Model) repairCalls(turns []turn) {
-	valid, format := usualCallID, ownIDPrefix+"%d"
-	if m.API == OpenAI && mistralModel.MatchString(m.Name) {
-		valid, format = mistralCallID, "c%08d"
+func (m Model) usesMistralIDs() bool { return m.API == OpenAI && mistralModel.MatchString(m.Name) }
+
+func (m Model) validCallID(id string) bool {
+	if m.usesMistralIDs() {
+		return mistralCallID.MatchString(id)
 	}
-	used, serial := make(map[string]bool), 0
-	for i := range slices.Backward(turns) { // the latest may have a state, whose ids can't change
-		t := &turns[i]
-		t.ToolCalls = slices.Clone(t.ToolCalls)
-		for j := range t.ToolCalls {
-			call := &t.ToolCalls[j]
-			for t.state == nil && (used[anthropicID(call.ID)] || !valid.MatchString(call.ID)) {
-				call.ID, serial = fmt.Sprintf(format, serial), serial+1
-			}
-			if t.state == nil && !toolName.MatchString(call.Name) {
-				call.Name = "unknown"
-			}
-			used[anthropicID(call.ID)], t.results[j].CallID = true, call.ID
+	return usualCallID.MatchString(id)
+}
+
+// callIDs has the ids of the calls in a conversation so far.
+type callIDs struct {
+	used     map[string]bool
+	replaced int
+}
+
+// repairCalls replaces the ids and names of calls that the service would refuse.
+func (m Model) repairCalls(t *turn, ids *callIDs) {
+	format := ownIDPrefix + "%d"
+	if m.usesMistralIDs() {
+		format = "c%08d"
+	}
+	t.ToolCalls = slices.Clone(t.ToolCalls)
+	for i := range t.ToolCalls {
+		call := &t.ToolCalls[i]
+		_, own := m.decodeMetadata(call.Metadata)
+		valid := m.validCallID(call.ID) || own && ownCallID.MatchString(call.ID)
+		for !t.hasState && (ids.used[anthropicID(call.ID)] || !valid) {
+			call.ID, valid = fmt.Sprintf(format, ids.replaced), true
+			ids.replaced++
 		}
+		if !t.hasState && !toolName.MatchString(call.Name) {
+			call.Name = "unknown"
+		}
+		ids.used[anthropicID(call.ID)], t.results[i].CallID = true, call.ID
 	}
 }
 
@@ -56,17 +72,39 @@ func (c *conversation) adapt(e *Error) (changed bool) {
 		c.schema = nil // the instruction remains
 		return true
 	}
-	for i := range c.turns {
-		t := &c.turns[i]
-		changed = changed || t.thoughts != nil || t.signature != ""
-		t.thoughts, t.signature = nil, ""
-	}
-	if changed || !aboutSignature.MatchString(e.Message) {
-		return changed
-	}
 	// Anthropic's signatures cover all earlier messages, of which some may have been left out since.
-	for i := range c.turns {
-		changed, c.turns[i].state = changed || c.turns[i].state != nil, nil
+	changed = dropReasoning(c.turns[:c.question()]) ||
+		aboutSignature.MatchString(e.Message) && dropReasoning(c.turns)
+	c.droppedReasoning = c.droppedReasoning || changed
+	return changed
+}
+
+// omitsReasoning reports whether adapt has left the conversation without any reasoning.
+func (c *conversation) omitsReasoning() bool {
+	return c.droppedReasoning && !slices.ContainsFunc(c.turns, turn.hasReasoning)
+}
+
+func (t turn) hasReasoning() bool {
+	return t.hasState || slices.ContainsFunc(t.blocks, func(b ownBlock) bool {
+		return b.Kind == BlockReasoning || b.Google.Signature != "" || b.Own.Signed != nil ||
+			b.Own.Item != ""
+	})
+}
+
+// dropReasoning removes reasoning, signatures and the ids of items. It reports whether there were any.
+func dropReasoning(turns []turn) (changed bool) {
+	for i := range turns {
+		t := &turns[i]
+		if changed = changed || t.hasReasoning(); t.hasState {
+			t.hasState, t.blocks = false, Model{}.ownBlocks(t.Message)
+		}
+		t.blocks = slices.DeleteFunc(t.blocks, func(b ownBlock) bool {
+			return b.Kind == BlockReasoning || b.isText() && strings.TrimSpace(b.Text) == ""
+		})
+		for j := range t.blocks {
+			b := &t.blocks[j]
+			b.Google.Signature, b.Own.Signed, b.Own.Item = "", nil, ""
+		}
 	}
 	return changed
 }

@@ -1,20 +1,30 @@
 package modelapi
 
 import (
-	"cmp"
-	"encoding/json"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 )
+
+// The phases of a message.
+const (
+	phaseCommentary = "commentary"
+	phaseFinal      = "final_answer"
+)
+
+var itemID = regexp.MustCompile(`^[!-~]+$`)
 
 func responsesRequest(m Model, c *conversation) (string, object) {
 	var input []any
+	usedIDs := make(map[string]bool)
 	for _, t := range c.turns {
-		for _, thought := range t.thoughts { // without an id, which could name a stored item
-			input = append(input, object{"type": "reasoning", "summary": []any{},
-				"encrypted_content": thought.OpenAI.Encrypted})
+		if t.Role == RoleUser { // llama.cpp needs the type
+			input = append(input, object{"type": "message", "role": t.Role,
+				"content": c.openAIQuestion(t, responsesFile, responsesText)})
 		}
-		if input = append(input, t.state...); t.state == nil {
-			input = append(input, responsesItems(t.Message)...)
+		withIDs := claimItemIDs(t.blocks, usedIDs)
+		for _, b := range t.blocks {
+			input = append(input, responsesItemOf(b, withIDs))
 		}
 		for _, r := range t.results {
 			input = append(input, object{"type": "function_call_output", "call_id": r.CallID,
@@ -48,123 +58,60 @@ func responsesFile(f File) any {
 	return object{"type": "input_image", "image_url": f.dataURL(), "detail": "auto"}
 }
 
-func responsesItems(m Message) (items []any) {
-	message := object{"type": "message", "role": m.Role, "content": m.Text} // llama.cpp needs the type
-	if len(m.Files) > 0 {
-		message["content"] = m.content(responsesFile, responsesText)
-	}
-	if m.Text != "" || len(m.Files) > 0 {
-		items = append(items, message)
-	}
-	for _, c := range m.ToolCalls {
-		items = append(items, object{"type": "function_call", "call_id": c.ID, "name": c.Name,
-			"arguments": string(c.argumentObject())})
-	}
-	return items
-}
-
-// responsesItem is an item of a response's output.
-type responsesItem struct {
-	Type      string          `json:"type"`
-	CallID    string          `json:"call_id"`
-	Name      string          `json:"name"`
-	Arguments json.RawMessage `json:"arguments"`
-	Encrypted string          `json:"encrypted_content"`
-	Content   []struct {
-		Text    json.RawMessage `json:"text"`
-		Refusal json.RawMessage `json:"refusal"`
-	} `json:"content"`
-}
-
-// responsesState returns the output as it came. Reasoning without encrypted content refers to a
-// stored response, as do the ids of the items after it, so then the message is rebuilt.
-func responsesState(d *decoder, m Message) []any {
-	calls := m.ToolCalls
-	for _, raw := range d.items {
-		var item responsesItem
-		d.parse(string(raw), &item)
-		if item.Type == "reasoning" && item.Encrypted == "" ||
-			item.Type == "function_call" && item.CallID != calls[0].ID {
-			return responsesItems(m)
+// claimItemIDs reports whether a message's items can have their ids, and marks those as used. By
+// them the service pairs reasoning with the next item, so it takes all or none.
+func claimItemIDs(blocks []ownBlock, used map[string]bool) bool {
+	for _, b := range blocks {
+		if b.Kind != BlockOpaque && (!itemID.MatchString(b.Own.Item) || used[b.Own.Item]) {
+			return false
 		}
-		if item.Type == "function_call" {
-			calls = calls[1:]
+		used[b.Own.Item] = true
+	}
+	return true
+}
+
+func responsesItemOf(b ownBlock, withID bool) any {
+	var item object
+	switch b.Kind {
+	case BlockOpaque:
+		return b.Raw
+	case BlockCall:
+		item = object{"type": "function_call", "call_id": b.Call.ID, "name": b.Call.Name,
+			"arguments": string(b.Call.argumentObject())}
+	case BlockReasoning:
+		item = object{"type": "reasoning", "encrypted_content": b.OpenAI.Encrypted,
+			"summary": b.reasoningTexts("summary_text")}
+		if b.Own.Form == formContent {
+			item["summary"], item["content"] = []object{}, b.reasoningTexts("reasoning_text")
+		}
+	default:
+		item = object{"type": "message", "role": RoleAssistant, "content": b.Text}
+		if withID {
+			item["status"] = "completed"
+			item["content"] = []object{{"type": "output_text", "text": b.Text, "annotations": []any{}}}
+		}
+		if phase := b.OpenAI.Phase; phase == phaseCommentary || phase == phaseFinal {
+			item["phase"] = phase
 		}
 	}
-	return anyList(d.items)
+	if withID {
+		item["id"] = b.Own.Item
+	}
+	return item
 }
 
-// isAsideEvent reports whether an event's delta is reasoning, the input of a tool, or sound.
-func isAsideEvent(kind string) bool {
-	return strings.HasPrefix(kind, "response.reasoning") || strings.Contains(kind, "_call") ||
-		kind == "response.audio.delta"
-}
-
-func (d *decoder) decodeResponses(e event) {
-	var v struct {
-		Delta json.RawMessage `json:"delta"`
-		Item  json.RawMessage `json:"item"`
-	}
-	switch e.kind {
-	case "response.created":
-		d.needsEnd = true
-	case "response.output_text.delta", "response.refusal.delta":
-		d.parse(e.data, &v)
-		d.addText(v.Delta)
-		d.refused = d.refused || e.kind == "response.refusal.delta"
-	case "response.reasoning_summary_text.delta", "response.reasoning_text.delta":
-		d.parse(e.data, &v)
-		d.addReasoning(new(stringJoiner).decode(string(v.Delta)))
-	case "response.function_call_arguments.delta", "response.custom_tool_call_input.delta":
-		d.calledTool = true // the item's last event has the whole call
-	case "response.output_item.done":
-		d.parse(e.data, &v)
-		d.addResponsesItem(v.Item)
-	case "response.completed", "response.incomplete":
-		d.endResponse(e)
-	}
-}
-
-func (d *decoder) addResponsesItem(raw json.RawMessage) {
-	var item responsesItem
-	d.parse(string(raw), &item)
-	d.keepItem(raw)
-	if item.Type == "reasoning" && item.Encrypted != "" && d.err == nil {
-		d.encrypted = append(d.encrypted, item.Encrypted)
-	}
-	if item.Type == "function_call" {
-		d.addCall(item.CallID, item.Name, new(stringJoiner).decode(string(item.Arguments)))
-	}
-	if item.Type == "message" && !d.hasText { // it came without deltas
-		for _, part := range item.Content {
-			d.addText(part.Text)
-			d.refused = d.addText(part.Refusal) != "" || d.refused
+// reasoningTexts returns the texts of a reasoning item, or none if they were edited.
+func (b ownBlock) reasoningTexts(kind string) []object {
+	texts, rest := []object{}, b.Text
+	for _, n := range b.Own.Lengths {
+		if n <= 0 || n > len(rest) || !utf8.ValidString(rest[:n]) {
+			return []object{}
 		}
+		texts = append(texts, object{"type": kind, "text": rest[:n]})
+		rest = strings.TrimPrefix(rest[n:], TextSeparator)
 	}
-}
-
-func (d *decoder) endResponse(e event) {
-	var v struct {
-		Response struct {
-			Output     []json.RawMessage `json:"output"`
-			Incomplete struct {
-				Reason string `json:"reason"`
-			} `json:"incomplete_details"`
-			Usage struct {
-				Input   count         `json:"input_tokens"`
-				Output  count         `json:"output_tokens"`
-				Details outputDetails `json:"output_tokens_details"`
-				otherCounts
-			} `json:"usage"`
-		} `json:"response"`
+	if rest != "" {
+		return []object{}
 	}
-	d.parse(e.data, &v)
-	r := v.Response
-	d.closed, d.usage = true, r.Usage.complete(r.Usage.Input, r.Usage.Output, r.Usage.Details)
-	d.reason = cmp.Or(r.Incomplete.Reason, strings.TrimPrefix(e.kind, "response."))
-	if len(d.items) == 0 {
-		for _, item := range r.Output {
-			d.addResponsesItem(item)
-		}
-	}
+	return texts
 }

@@ -1,6 +1,7 @@
 package modelapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -45,7 +46,7 @@ func ReadText(from io.Reader, path Path, add func(piece string) error) error {
 		e, err := t.next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return t.checkFound()
+			return cmp.Or(t.interruption(), t.checkFound())
 		case err != nil:
 			return err
 		case e.damaged() && !path.IsRoot():

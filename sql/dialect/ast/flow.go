@@ -88,8 +88,8 @@ type FlowStep struct {
 }
 
 // FlowGenerate is GENERATE USING model MESSAGES (SELECT ...) [TOOLS (tool, ...) [ROUNDS n]
-// [LABEL value]] [SCHEMA 'json'] INTO [ns.]t.column [PARTS column] WHERE condition
-// [ON ERROR CONTINUE].
+// [LABEL value]] [SCHEMA 'json'] INTO [ns.]t.column [PARTS column [WITH REASONING]]
+// WHERE condition [ON ERROR CONTINUE].
 type FlowGenerate struct {
 	Model           string
 	Messages        string         // query as written
@@ -101,6 +101,8 @@ type FlowGenerate struct {
 
 	Parts  string `json:",omitempty"` // a column of the row, in lower case
 	Schema string `json:",omitempty"` // a JSON object
+	// Reasoning is WITH REASONING: the parts show the model's reasoning while it arrives.
+	Reasoning bool `json:",omitempty"`
 	// FlowTools has the names of the Tools that are flows. Names are unique without namespaces.
 	FlowTools []string `json:",omitempty"`
 	// Approvals has the names of the Tools WITH APPROVAL, and how long a call of each may wait.

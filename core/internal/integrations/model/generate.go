@@ -25,16 +25,18 @@ const defaultAnswerTokens = 4096
 
 // Generate makes one attempt to get the next message, and counts its tokens but no call. The usage
 // has estimates for what the provider did not report. It calls onEvent for each event of the
-// response, with the text that it adds to the answer, which may be empty. That text has neither
-// reasoning nor the secret. If the request fails, the error is a *modelapi.Error, which
-// [Handle.Fault] converts for the caller.
-func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent func(string) error) (
-	modelapi.Answer, error,
-) {
-	s, secrets, held := h.service, map[string]string{"secret": h.secret}, ""
-	emit := func(text string, more bool) error {
-		text, held = outbound.Mask(held+text, secrets, minMaskedInAnswer, more)
-		return onEvent(text)
+// response. Neither the deltas nor the answer have the secret. If the request fails, the error is a
+// *modelapi.Error, which [Handle.Fault] converts for the caller.
+func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt,
+	onEvent func(modelapi.Delta) error,
+) (modelapi.Answer, error) {
+	s, secrets := h.service, map[string]string{"secret": h.secret}
+	var held modelapi.Delta
+	emit := func(d modelapi.Delta, more bool) error {
+		d.Text, held.Text = outbound.Mask(held.Text+d.Text, secrets, minMaskedInAnswer, more)
+		d.Reasoning, held.Reasoning = outbound.Mask(held.Reasoning+d.Reasoning, secrets,
+			minMaskedInAnswer, more)
+		return onEvent(d)
 	}
 	size, began := promptBytes(prompt), false
 	if refusal := h.CheckInput(size); refusal != nil {
@@ -47,23 +49,33 @@ func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent f
 	s.calls.Add(1)
 	answer, err := h.endpoint(h.secret).Generate(ctx, s.client, prompt, func(d modelapi.Delta) error {
 		began = began || !d.KeepAlive
-		return emit(d.Text, true)
+		return emit(d, true)
 	})
 	if began || ctx.Err() != nil || answer.Usage != (modelapi.Usage{}) || answer.UncountedBytes > 0 {
 		answer.Usage = withEstimates(answer.Usage, size, answer.UncountedBytes)
 	}
 	defer settle(answer.Usage)
-	for i, thought := range answer.Thoughts {
-		answer.Thoughts[i].Text, _ = outbound.Mask(thought.Text, secrets, minMaskedInAnswer, false)
-	}
 	if err == nil {
-		return answer, emit("", false)
+		answer.Message = maskMessage(answer.Message, secrets)
+		return answer, emit(modelapi.Delta{}, false)
 	}
 	if !errors.Is(context.Cause(ctx), context.Canceled) { // or the caller has stopped it
 		s.failures.Add(1)
 		h.noteGenerateFailure(err, prompt, began)
 	}
 	return answer, err
+}
+
+func maskMessage(m modelapi.Message, secrets map[string]string) modelapi.Message {
+	blocks := m.Blocks()
+	for i, b := range blocks {
+		blocks[i].Text, _ = outbound.Mask(b.Text, secrets, minMaskedInAnswer, false)
+		meta, _ := outbound.Mask(string(b.Metadata), secrets, minMaskedInAnswer, false)
+		if blocks[i].Metadata = nil; json.Valid([]byte(meta)) { // it may repeat the reasoning
+			blocks[i].Metadata = []byte(meta)
+		}
+	}
+	return m.WithBlocks(blocks)
 }
 
 // promptBytes returns the size of the texts that the model reads.

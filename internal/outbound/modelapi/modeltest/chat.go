@@ -19,16 +19,23 @@ const Signature = "c2lnbmF0dXJl"
 // Reply is a scripted answer.
 type Reply struct {
 	Reasoning string
-	Text      []string // one event for each piece
+	// Commentary is a message before the text, and only OpenAIResponses has it.
+	Commentary string
+	Text       []string // one event for each piece
 	// ToolCalls need no ids. Their arguments must be JSON objects.
 	ToolCalls []modelapi.ToolCall
 	// Finish is empty for a normal end, FinishLength or FinishFiltered. Anthropic reports the latter
 	// as a refusal, and Ollama can't report it.
 	Finish modelapi.FinishReason
+	// Reason replaces the API's own word for the end.
+	Reason string
 	// Usage is by default 10 input tokens and 5 output tokens. Ollama reports no cached ones.
 	Usage modelapi.Usage
 	// Before is called before each piece of Text. It may block.
 	Before func(piece int)
+	// Think is called after the reasoning, and may block. Anthropic and OpenAIResponses have then
+	// only announced it.
+	Think func()
 	// After the text, Error sends an error in the API's format, and Cut just ends the response.
 	Error *Failure
 	Cut   bool
@@ -84,6 +91,9 @@ func (s *Server) nextReply(request Request) Reply {
 		r = responder(request)
 	}
 	r.Usage = cmp.Or(r.Usage, modelapi.Usage{InputTokens: 10, OutputTokens: 5})
+	if r.Think == nil {
+		r.Think = func() {}
+	}
 	r.ToolCalls = slices.Clone(r.ToolCalls)
 	for i := range r.ToolCalls {
 		id := fmt.Sprintf("call_%d_%d", serial, i)
@@ -205,6 +215,8 @@ func (s *replyStream) sendText(send func(piece string)) bool {
 // reason returns the one of an API's finish reasons that applies.
 func (s *replyStream) reason(stop, toolCalls, length, filtered string) string {
 	switch {
+	case s.Reason != "":
+		return s.Reason
 	case s.Finish == modelapi.FinishLength:
 		return length
 	case s.Finish == modelapi.FinishFiltered:

@@ -16,6 +16,7 @@ type anthropicBlock struct {
 		MediaType string `json:"media_type"`
 		Data      []byte
 	}
+	Cache   object `json:"cache_control"`
 	Input   object
 	CallID  string `json:"tool_use_id"`
 	IsError bool   `json:"is_error"`
@@ -35,6 +36,7 @@ func parseAnthropic(x *exchange) error {
 		}
 		Temperature float64
 		Thinking    object
+		Cache       object                        `json:"cache_control"`
 		ToolChoice  object                        `json:"tool_choice"`
 		MaxTokens   int                           `json:"max_tokens"`
 		Output      struct{ Format outputFormat } `json:"output_config"`
@@ -115,6 +117,7 @@ func streamAnthropic(s *replyStream) {
 	}
 	if s.Reasoning != "" {
 		start(object{"type": "thinking", "thinking": "", "signature": ""})
+		s.Think()
 		delta("thinking_delta", "thinking", s.Reasoning)
 		delta("signature_delta", "signature", Signature)
 		stop()

@@ -121,6 +121,7 @@ func streamGemini(s *replyStream) {
 	}
 	if s.Reasoning != "" {
 		send(object{}, object{"text": s.Reasoning, "thought": true})
+		s.Think()
 	}
 	if !s.sendText(func(piece string) {
 		send(object{}, object{"text": half(piece, 0)}, object{"text": half(piece, 1)})

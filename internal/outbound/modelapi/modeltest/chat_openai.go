@@ -60,6 +60,7 @@ func parseOpenAI(x *exchange) error {
 		Tools               []functionTool
 		Temperature, Seed   float64
 		ToolChoice          any    `json:"tool_choice"`
+		Cache               object `json:"prompt_cache_options"`
 		StreamOptions       object `json:"stream_options"`
 		MaxTokens           int    `json:"max_tokens"`
 		MaxCompletionTokens int    `json:"max_completion_tokens"`
@@ -120,6 +121,7 @@ func streamOpenAI(s *replyStream) {
 	delta(object{"role": "assistant", "content": "", "refusal": nil})
 	if s.Reasoning != "" {
 		delta(object{"reasoning_content": s.Reasoning})
+		s.Think()
 	}
 	if !s.sendText(func(piece string) { delta(object{"content": piece}) }) {
 		return
@@ -202,6 +204,7 @@ func streamOllama(s *replyStream) {
 	}
 	if s.Reasoning != "" {
 		s.send(line("", "thinking", s.Reasoning))
+		s.Think()
 	}
 	if !s.sendText(func(piece string) { s.send(line(piece, "", nil)) }) {
 		return

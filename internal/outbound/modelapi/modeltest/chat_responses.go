@@ -15,13 +15,13 @@ func parseResponses(x *exchange) error {
 		Stream, Store       bool
 		Include             []string
 		Input               []struct {
-			Type, ID, Status, Name, Arguments string
-			Role                              modelapi.Role
-			Content                           any
-			Output                            *string
-			Summary                           []object
-			CallID                            string `json:"call_id"`
-			Encrypted                         string `json:"encrypted_content"`
+			Type, ID, Status, Name, Arguments, Phase string
+			Role                                     modelapi.Role
+			Content                                  any
+			Output                                   *string
+			Summary                                  []object
+			CallID                                   string `json:"call_id"`
+			Encrypted                                string `json:"encrypted_content"`
 		}
 		Tools []struct {
 			Type, Name, Description string
@@ -30,6 +30,7 @@ func parseResponses(x *exchange) error {
 		}
 		Temperature float64
 		Reasoning   object
+		Cache       object `json:"prompt_cache_options"`
 		Text        struct{ Format outputFormat }
 		ToolChoice  any  `json:"tool_choice"`
 		MaxTokens   *int `json:"max_output_tokens"`
@@ -103,7 +104,11 @@ func streamResponses(s *replyStream) {
 	if s.Reasoning != "" {
 		w.sendReasoning()
 	}
-	if !w.sendMessage() {
+	if s.Commentary != "" {
+		w.sendMessage("commentary", func(send func(string)) bool { send(s.Commentary); return true })
+	}
+	if len(w.Text) == 0 && !w.sendText(nil) ||
+		len(w.Text) > 0 && !w.sendMessage("final_answer", w.sendText) {
 		return
 	}
 	for _, c := range s.ToolCalls {
@@ -130,6 +135,7 @@ func streamResponses(s *replyStream) {
 func (w *responseWriter) sendReasoning() {
 	item := object{"type": "reasoning", "id": "rs_1", "summary": []object{}}
 	w.event("output_item.added", object{"item": item})
+	w.Think()
 	w.event("reasoning_summary_part.added", object{"item_id": "rs_1", "summary_index": 0,
 		"part": object{"type": "summary_text", "text": ""}})
 	w.event("reasoning_summary_text.delta", object{"item_id": "rs_1", "summary_index": 0,
@@ -138,21 +144,23 @@ func (w *responseWriter) sendReasoning() {
 	w.done(item, object{"summary": []object{{"type": "summary_text", "text": w.Reasoning}}})
 }
 
-func (w *responseWriter) sendMessage() (continues bool) {
-	if len(w.Text) == 0 {
-		return w.sendText(nil)
-	}
-	item := object{"type": "message", "id": "msg_1", "role": "assistant", "content": []object{}}
+func (w *responseWriter) sendMessage(phase string, sendText func(send func(piece string)) bool) (
+	continues bool,
+) {
+	id, text := "msg_"+phase, ""
+	item := object{"type": "message", "id": id, "role": "assistant", "phase": phase,
+		"content": []object{}}
 	part := object{"type": "output_text", "text": "", "annotations": []object{}}
 	w.event("output_item.added", object{"item": item})
-	w.event("content_part.added", object{"item_id": "msg_1", "content_index": 0, "part": part})
-	if !w.sendText(func(piece string) {
-		w.event("output_text.delta", object{"item_id": "msg_1", "content_index": 0, "delta": piece})
+	w.event("content_part.added", object{"item_id": id, "content_index": 0, "part": part})
+	if !sendText(func(piece string) {
+		text += piece
+		w.event("output_text.delta", object{"item_id": id, "content_index": 0, "delta": piece})
 	}) {
 		return false
 	}
-	part["text"] = strings.Join(w.Text, "")
-	w.event("output_text.done", object{"item_id": "msg_1", "content_index": 0, "text": part["text"]})
+	part["text"] = text
+	w.event("output_text.done", object{"item_id": id, "content_index": 0, "text": text})
 	w.done(item, object{"content": []object{part}, "status": "completed"})
 	return true
 }
