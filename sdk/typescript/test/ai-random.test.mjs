@@ -3,22 +3,29 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { lastAssistantMessageIsCompleteWithApprovalResponses } from "ai";
-import { app, chatServer, decide, payments, plain } from "./ai.mjs";
+import { app, chatServer, decide, payments, photo } from "./ai.mjs";
 import { random, until } from "./server.mjs";
 
 const seeds = Number(process.env.KALAM_AI_SEEDS ?? 2);
 const steps = Number(process.env.KALAM_AI_STEPS ?? 70);
 
-/** Returns, for each message, its texts and the states of its tool calls. */
-const outline = (messages) => messages.map((m) => m.parts.flatMap((part) => part.text ?? part.state ?? []));
+/** Returns, for each message, its texts, the names of its files and the states of its tool calls. */
+const outline = (messages) => messages.map((m) => m.parts.flatMap((part) => part.text ?? part.filename ?? part.state ?? []));
+
+/** Removes the links from the URLs of files, because each tab has its own. */
+const withoutLinks = (messages) => JSON.parse(JSON.stringify(messages).replace(/"http[^"#]*#/g, '"'));
 
 async function run(t, server, seed) {
   const pick = random(seed);
   const { runs, settings } = payments();
-  const a = app(t, server, { settings });
+  settings.tools.mail = { inputSchema: settings.tools.pay.inputSchema, execute: () => new Promise(() => undefined) };
+  settings.tools.locate = { inputSchema: settings.tools.pay.inputSchema };
+  let history;
+  const a = app(t, server, { settings, streamOptions: (messages) => void (history = messages) });
   const approvals = [];
   const open = () => a.device({ watch: true, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
     transport: { fetch(_, { body }) {
+      assert.ok(JSON.parse(body).messages.length <= 2, "a request has only what is new");
       if (JSON.parse(body).messages.at(-1).parts.some((part) => part.state === "approval-responded")) approvals.push(body);
       return a.post(JSON.parse(body));
     } } });
@@ -31,18 +38,25 @@ async function run(t, server, seed) {
   const approved = [];
   let call, step;
   const setCall = (state) => want.at(-1).splice(-1, 1, state);
+  // The finished messages that the model has seen, as JSON.
+  let seen = [];
   const answer = async () => {
     call = await a.nextCall();
+    assert.deepEqual(outline(history.slice(0, want.length - 1)), want.slice(0, -1), String(log));
+    assert.deepEqual(history.slice(0, seen.length).map((m) => JSON.stringify(m)), seen, "the history is append-only");
+    seen = history.slice(0, want.length - 1).map((m) => JSON.stringify(m));
+    for (const part of history.flatMap((m) => m.parts)) if (part.type === "file") assert.equal(part.url, photo(part.filename).url);
     call.say(`a${step}`);
     want.at(-1).push(`a${step}`);
     phase = "writing";
   };
   const interrupt = () => {
-    if (phase === "tool") setCall("output-error");
+    if (["tool", "mailing", "waiting", "locating"].includes(phase)) setCall("output-error");
     phase = "idle";
   };
   const ask = (keep, added, send) => {
     interrupt();
+    seen = seen.slice(0, keep);
     want = [...want.slice(0, keep), ...added, []];
     void send();
     return answer();
@@ -60,6 +74,13 @@ async function run(t, server, seed) {
   };
   const actions = {
     send: (tab) => ask(want.length, [[`q${step}`]], () => tab.chat.sendMessage({ text: `q${step}` })),
+    sendPhoto: (tab) => ask(want.length, [[`f${step}`, `q${step}`]], () => tab.chat.sendMessage({ text: `q${step}`, files: [photo(`f${step}`)] })),
+    async editBySql(_, at) {
+      const text = want[at].pop();
+      want[at].push(`s${step}`);
+      seen = seen.slice(0, at);
+      await a.db.query("UPDATE ai.messages SET message = REPLACE(message, ?, ?)", [`"text":"${text}"`, `"text":"s${step}"`]);
+    },
     edit: (tab, at) => ask(at, [[`e${step}`]], () => tab.chat.sendMessage({ text: `e${step}`, messageId: tab.chat.messages[at].id })),
     regenerate: (tab, at) => ask(at + 1, [], () => tab.chat.regenerate({ messageId: tab.chat.messages[at + 1].id })),
     finish() {
@@ -70,6 +91,22 @@ async function run(t, server, seed) {
       call.callTool("pay", (call.toolCallId = `p${step}`));
       want.at(-1).push("approval-requested");
       phase = "waiting";
+    },
+    callServerTool() {
+      call.callTool("mail", `m${step}`);
+      want.at(-1).push("input-available");
+      phase = "mailing";
+    },
+    callDeviceTool() {
+      call.callTool("locate", (call.toolCallId = `l${step}`));
+      want.at(-1).push("input-available");
+      phase = "locating";
+    },
+    async sendResult(tab) {
+      await tab.chat.addToolOutput({ tool: "locate", toolCallId: call.toolCallId, output: "north" });
+      setCall("output-available");
+      void tab.chat.sendMessage();
+      await answer();
     },
     approve: (tab) => decideIn([tab], [true]),
     deny: (tab) => decideIn([tab], [false]),
@@ -98,17 +135,20 @@ async function run(t, server, seed) {
       tabs[i] = open();
     },
   };
-  const always = ["send", "edit", "regenerate", "reload", "repeatApproval"];
+  const always = ["send", "sendPhoto", "edit", "regenerate", "reload", "repeatApproval"];
   const choices = {
-    idle: always,
-    writing: [...always, "finish", "stop", "routeDies", ...Array(8).fill("callTool")],
+    idle: [...always, "editBySql", "editBySql"],
+    writing: [...always, "finish", "stop", "routeDies", ...Array(8).fill("callTool"),
+      ...Array(3).fill(["callServerTool", "callDeviceTool"]).flat()],
+    mailing: [...always, ...Array(3).fill(["stop", "routeDies"]).flat()],
+    locating: [...always, ...Array(4).fill("sendResult")],
     waiting: [...always, "deny", "deny", ...Array(4).fill(["approve", "bothDecide"]).flat()],
     tool: [...always, "repeatApproval", ...Array(2).fill(["finishTool", "stop", "routeDies"]).flat()],
   };
 
   const log = [];
   const settle = async () => {
-    const running = ["writing", "tool"].includes(phase);
+    const running = ["writing", "tool", "mailing"].includes(phase);
     const shown = () => tabs.map((tab) => outline(tab.chat.messages));
     const settled = (tab) => running || (!isBusy(tab) && tab.status !== "streaming");
     // A tab catches up with earlier messages only when its own answer has ended.
@@ -131,7 +171,9 @@ async function run(t, server, seed) {
   await settle();
   await a.finished();
   const stored = await tabs[0].transport.loadMessages("c");
-  await until(() => tabs.every((tab) => isDeepStrictEqual(plain(tab.chat.messages), stored)), "tabs equal to the stored chat");
+  await until(() => tabs.every((tab) => isDeepStrictEqual(withoutLinks(tab.chat.messages), withoutLinks(stored))), "tabs equal to the stored chat");
+  const files = new Set(JSON.stringify(stored).match(/(?<=kalamdb-file:)\w+/g));
+  assert.deepEqual(new Set((await a.db.query("SELECT name FROM ai.user_files")).rows.map((file) => file.name)), files);
   assert.deepEqual([a.calls, runs.length], [[], approved.length]);
 }
 

@@ -25,6 +25,35 @@ export const question = (id) => ({ id, role: "user", parts: [{ type: "text", tex
 export const request = (...messages) => ({ id: "c", trigger: "submit-message", messages });
 export const toolParts = (messages) => messages.flatMap((m) => m.parts).filter((part) => part.toolCallId);
 
+/** Returns a file part with a data: URL, whose content depends on the name. */
+export function photo(filename, bytes = 10_000) {
+  return { type: "file", mediaType: "image/png", filename, url: `data:image/png;base64,${Buffer.alloc(bytes, filename).toString("base64")}` };
+}
+
+/** Returns a stream that has these chunks, and stays open unless they end with "finish". */
+export function streamOf(...chunks) {
+  return new ReadableStream({ start(controller) {
+    for (const chunk of chunks) controller.enqueue(chunk);
+    if (chunks.at(-1)?.type === "finish") controller.close();
+  } });
+}
+
+/** Returns a `generate` that gives one answer at once, and the histories that it has received. */
+export function recorder(delta = "a") {
+  const histories = [];
+  const generate = ({ messages }) => {
+    histories.push(messages);
+    return streamOf({ type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta }, { type: "text-end", id: "t" }, { type: "finish" });
+  };
+  return { histories, generate };
+}
+
+/** Stores messages in the chat "c" by SQL, from a position on. */
+export function insertMessages(db, messages, position = 1) {
+  return db.query(`INSERT INTO ai.messages (chat_id, id, position, message) VALUES ${messages.map(() => "('c', ?, ?, ?)")}`,
+    messages.flatMap((message, i) => [message.id, position + i, JSON.stringify(message)]));
+}
+
 /** Approves or denies the last tool call that a device shows. */
 export function decide({ chat }, approved) {
   return chat.addToolApprovalResponse({ id: toolParts(chat.messages).at(-1).approval.id, approved });
@@ -99,8 +128,8 @@ export function app(t, server, { settings, generate, options, routeClient, strea
     answers.push(done);
     return response;
   };
-  const device = ({ watch, url = server.url, transport: more, ...init } = {}) => {
-    const db = client({ url });
+  const device = ({ watch, url = server.url, transport: more, client: clientOptions, ...init } = {}) => {
+    const db = client({ url, ...clientOptions });
     const shared = options?.group && { group: options.group, table: options.table };
     const transport = new KalamChatTransport(db, { fetch: (_, { body }) => post(JSON.parse(body)), ...shared, ...more });
     const chat = new Chat({ id: "c", transport, ...init });

@@ -3,6 +3,8 @@ import { sleep } from "../backoff.js";
 import type { Client } from "../client.js";
 import { asError, KalamError } from "../errors.js";
 import { callSafely } from "../listeners.js";
+import { ChatFiles } from "./files.js";
+import { modelHistory } from "./history.js";
 import { messageOf } from "./messages.js";
 import { parseRequest, Refusal } from "./plan.js";
 import type { AnswerStatus, FinalStatus } from "./state.js";
@@ -27,7 +29,15 @@ export type Generate<M extends UIMessage = UIMessage> = (call: { messages: M[]; 
 export interface AnswerOptions extends TableOptions {
   /** How long devices wait for a sign of life from this process before the answer fails. Defaults to 30000. */
   timeoutMs?: number;
-  /** Receives the errors of `generate` and of writing the answer. Defaults to `console.error`. */
+  /** The most messages that the model gets. Older ones are left out, half of this number at a time. Defaults to all. */
+  maxMessages?: number;
+  /** The most bytes of files that the model gets. Older files become notes. Defaults to 12 MiB. */
+  maxFileBytes?: number;
+  /** The memory of this process for the messages and files that it has read. Defaults to 64 MiB. */
+  cacheBytes?: number;
+  /** Whether to store attachments as files. Defaults to the transport's option of this name. */
+  fileReferences?: boolean;
+  /** Receives the errors of `generate`, of writing the answer and of files. Defaults to `console.error`. */
   onError?: (error: unknown) => void;
 }
 
@@ -46,16 +56,30 @@ export interface Answer {
 export async function streamAnswer<M extends UIMessage = UIMessage>(
   db: Client, body: unknown, generate: Generate<M>, options: AnswerOptions = {},
 ): Promise<Answer> {
-  const { timeoutMs = 30_000, onError = console.error } = options;
+  const { timeoutMs = 30_000, maxMessages = Infinity, maxFileBytes = 12 << 20, cacheBytes = 64 << 20 } = options;
+  const onError = (error: unknown): void => callSafely(() => (options.onError ?? console.error)(error));
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1000 || timeoutMs > 86_400_000) {
     throw new KalamError("INVALID_PARAMETER", `timeoutMs must be an integer from 1000 to 86400000, got ${timeoutMs}`);
   }
+  checkLimit("maxMessages", maxMessages, 2);
+  checkLimit("maxFileBytes", maxFileBytes, 0);
+  checkLimit("cacheBytes", cacheBytes, 0);
   try {
     const request = parseRequest(body);
     const table = new ChatTable(db, request.id, options);
-    const turn = await beginTurn(table, request, timeoutMs);
-    const writer = new AnswerWriter(table, turn, timeoutMs, (error) => callSafely(() => onError(error)));
-    const done = writer.run(generate);
+    const files = new ChatFiles(table);
+    const fileReferences = options.fileReferences ?? request.fileReferences === true;
+    const turnOptions = { timeoutMs, maxMessages, maxFileBytes, cacheBytes, fileReferences, onError };
+    const turn = await beginTurn(table, files, request, turnOptions);
+    const writer = new AnswerWriter(table, turn, timeoutMs, onError);
+    const done = writer.run(async (abortSignal) => {
+      const messages = structuredClone(await modelHistory(turn.messages, files, turnOptions)) as M[];
+      abortSignal.throwIfAborted();
+      return generate({ messages, abortSignal });
+    }).then(async () => {
+      await files.deleteUnused(turn.removedFiles);
+      await files.sweep(turn.user);
+    }).catch(onError);
     await writer.firstChunk();
     return { response: Response.json({ answerId: turn.rowId, group: options.group }), done };
   } catch (error) {
@@ -63,6 +87,14 @@ export async function streamAnswer<M extends UIMessage = UIMessage>(
     return { response: new Response(error.message, { status: error.status }), done: Promise.resolve() };
   }
 }
+
+function checkLimit(name: string, value: number, min: number): void {
+  if (value >= min && (Number.isInteger(value) || value === Infinity)) return;
+  throw new KalamError("INVALID_PARAMETER", `${name} must be an integer of at least ${min}, got ${value}`);
+}
+
+/** Starts the stream of an answer. */
+type OpenStream = (abortSignal: AbortSignal) => Promise<ReadableStream<UIMessageChunk>>;
 
 /**
  * Appends a stream to the row of an answer. One append is in flight at a time, and the client
@@ -88,14 +120,14 @@ class AnswerWriter {
     private readonly onError: (error: unknown) => void,
   ) {}
 
-  async run<M extends UIMessage>(generate: Generate<M>): Promise<void> {
+  async run(open: OpenStream): Promise<void> {
     const { signal } = this.abort;
     const polling = this.poll();
     const heartbeat = setInterval(() => this.appending ?? this.append("\n"), this.timeoutMs / heartbeatsPerTimeout);
     // A generator that ignores the signal must not keep the answer open.
     await new Promise((resolve) => {
       signal.addEventListener("abort", resolve);
-      void this.copy(generate).catch((error) => signal.aborted || this.fail(error)).then(resolve);
+      void this.copy(open).catch((error) => signal.aborted || this.fail(error)).then(resolve);
     });
     this.onChunk();
     clearInterval(heartbeat);
@@ -116,10 +148,9 @@ class AnswerWriter {
     });
   }
 
-  private async copy<M extends UIMessage>(generate: Generate<M>): Promise<void> {
+  private async copy(open: OpenStream): Promise<void> {
     const { signal } = this.abort;
-    const messages = structuredClone(this.turn.messages) as M[];
-    const reader = (await generate({ messages, abortSignal: signal })).getReader();
+    const reader = (await open(signal)).getReader();
     // Cancelling rejects if the stream has already failed, and read reports that.
     const cancel = (): void => void reader.cancel().catch(() => undefined);
     if (signal.aborted) return cancel();

@@ -12,10 +12,10 @@ export function parseChunks(lines: string): UIMessageChunk[] {
 
 /** Returns a row's message. For an unfinished answer, that is the part written so far. */
 export async function messageOf(
-  row: Pick<MessageRow, "message" | "base" | "chunks" | "status" | "author">, onError: (error: unknown) => void = () => undefined,
+  row: Pick<MessageRow, "message" | "base" | "chunks" | "status" | "author" | "followed">, onError?: (error: unknown) => void,
 ): Promise<UIMessage> {
   const message = row.message === null ? await applyChunks(row, onError) : JSON.parse(row.message) as UIMessage;
-  return withAuthor(row.status === "streaming" ? message : closeCalls(message), row.author);
+  return withAuthor(row.status === "streaming" ? message : closeCalls(message, row.followed ? "followed" : row.status), row.author);
 }
 
 /** Sets `metadata.author` in a group's chat, in place of any value that the sender has claimed. */
@@ -23,8 +23,9 @@ export function withAuthor<M extends UIMessage>(message: M, author: string | nul
   return author === undefined ? message : { ...message, metadata: { ...(message.metadata as object), author } };
 }
 
-async function applyChunks(
-  row: Pick<MessageRow, "base" | "chunks" | "status">, onError: (error: unknown) => void,
+/** Returns the message that a row's chunks make of its base, without closing any call. */
+export async function applyChunks(
+  row: Pick<MessageRow, "base" | "chunks" | "status">, onError: (error: unknown) => void = () => undefined,
 ): Promise<UIMessage> {
   let message = JSON.parse(row.base!) as UIMessage;
   // Not every chunk causes a snapshot, but a start with an id does.

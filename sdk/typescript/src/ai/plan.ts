@@ -1,7 +1,7 @@
 // Decides what a request of the transport does to a chat.
 import { isToolUIPart, type UIMessage } from "ai";
 import { unsentMessages } from "./messages.js";
-import { decidedCalls, withToolResults } from "./state.js";
+import { closeCalls, decidedCalls, withToolResults } from "./state.js";
 
 /** The body that the AI SDK's transports post. */
 export interface ChatRequest {
@@ -9,7 +9,12 @@ export interface ChatRequest {
   messages: UIMessage[];
   trigger: "submit-message" | "regenerate-message";
   messageId?: string;
+  /** Whether the page can show references to files. */
+  fileReferences?: boolean;
 }
+
+/** The first part of a stub, which stands for a stored message and all before it. No valid message has it. */
+export const stubPart = { type: "stored" };
 
 /** A request that is refused with an HTTP status. */
 export class Refusal extends Error {
@@ -68,7 +73,7 @@ export function planRequest(stored: UIMessage[], running: boolean, request: Chat
     const answer = stored.at(-1)!;
     const base = withToolResults(answer, last);
     if (base === answer && (running || repliesToClosedCall(answer, last))) throw outdated;
-    return { keep: ids.length - 1, added: [], base };
+    return { keep: ids.length - 1, added: [], base: base === answer ? closeCalls(answer, "followed") : base };
   }
   const index = ids.indexOf(last.id);
   if (index < 0) { // a new message

@@ -1,20 +1,29 @@
 import type { UIMessage, UIMessageChunk } from "ai";
 import { KalamError } from "../errors.js";
 import type { LiveEvent } from "../events.js";
-import { chunksOf, parseChunks, withoutSideEffects } from "./messages.js";
+import { applyChunks, chunksOf, parseChunks, withoutSideEffects } from "./messages.js";
 import { closingChunks } from "./state.js";
 import { errorTextOf, type ChatTable, type MessageRow } from "./table.js";
 import { Watchdog } from "./watchdog.js";
 
+/** How much of an answer a device has received. */
+export interface Progress {
+  readonly rowId: string;
+  /** The length of `chunks`. */
+  length: number;
+  ended: boolean;
+}
+
 /**
  * Yields the chunks of an answer from its start, until it ends or `signal` is aborted. If
  * `resumed`, they begin with the parts that the message had before this answer continued it.
+ * If `isWatched`, a watcher closes the calls that this device may have run, and keeps their results.
  *
  * It uses events rather than `live`, which merges commits: a device that catches up after a lost
  * connection must see the end of the answer even if the row has been replaced since.
  */
 export async function* readAnswer(
-  table: ChatTable, rowId: string, resumed: boolean, signal: AbortSignal,
+  table: ChatTable, progress: Progress, resumed: boolean, isWatched: () => boolean, signal: AbortSignal,
 ): AsyncGenerator<UIMessageChunk, void> {
   let row: MessageRow | undefined;
   let inSnapshot = false; // the current snapshot has the row
@@ -39,7 +48,7 @@ export async function* readAnswer(
     wake();
   };
   const subscription = table.db.subscribe(`${table.select} AND id = $2`, onEvent,
-    { ...table.options, params: [table.chatId, rowId], onError: fail });
+    { ...table.options, params: [table.chatId, progress.rowId], onError: fail });
   const watchdog = new Watchdog(table, () => {
     row = { ...row!, status: "error" };
     wake();
@@ -53,8 +62,6 @@ export async function* readAnswer(
   try {
     let base: UIMessage | undefined;
     let baseJson: string | null = null;
-    let offset = 0;
-    let callsClosed = false;
     while (!signal.aborted) {
       if (row && row.base !== baseJson && hasMessageId(row)) {
         const withParts = resumed && !base;
@@ -62,14 +69,17 @@ export async function* readAnswer(
         base = JSON.parse(baseJson!) as UIMessage;
         yield { type: "start", messageId: base.id, messageMetadata: base.metadata };
         if (withParts) yield* base.parts.flatMap(chunksOf);
-      } else if (row && base && offset < row.chunks.length) {
-        const chunks = parseChunks(row.chunks.slice(offset));
-        const replayed = resumed && offset === 0 && row.status !== "streaming";
-        offset = row.chunks.length;
+      } else if (row && base && row.status !== "streaming" && !progress.ended) {
+        const { status } = row;
+        const replayed = resumed && progress.length === 0;
+        const chunks = [...parseChunks(row.chunks.slice(progress.length)),
+          ...closingChunks(await applyChunks(row), status, isWatched() && !replayed)];
+        Object.assign(progress, { length: row.chunks.length, ended: true });
         yield* replayed ? withoutSideEffects(chunks) : chunks;
-      } else if (row && base && row.status !== "streaming" && !callsClosed) {
-        callsClosed = true;
-        yield* closingChunks(base, parseChunks(row.chunks));
+      } else if (row && base && progress.length < row.chunks.length) {
+        const chunks = parseChunks(row.chunks.slice(progress.length));
+        progress.length = row.chunks.length;
+        yield* chunks;
       } else if (row?.status === "done") return;
       else if (row?.status === "error") return yield { type: "error", errorText: errorTextOf(row) };
       else if (row?.status === "stopped") {

@@ -6,7 +6,7 @@
 //  1. An approval is accepted only for a call that is stored as "approval-requested".
 //  2. It is stored by the transaction that starts a turn, and only that turn passes it to the model.
 //  3. When that turn ends in any way, the call gets a result. A call can't return to an earlier state.
-import { isToolUIPart, type DynamicToolUIPart, type ToolUIPart, type UIMessage, type UIMessageChunk } from "ai";
+import { getToolName, isToolUIPart, type DynamicToolUIPart, type ToolUIPart, type UIMessage, type UIMessageChunk } from "ai";
 
 /** The state of an answer. */
 export type AnswerStatus = "streaming" | "done" | "stopped" | "error";
@@ -18,6 +18,7 @@ type ToolPart = ToolUIPart | DynamicToolUIPart;
 type CallState = ToolPart["state"] | "interrupted" | "preliminary";
 
 const interruptedText = "The tool call was interrupted. It may or may not have taken effect.";
+export const notRunText = "The tool was not run, because the chat went on before the approval was sent.";
 
 /** The states to which a device may advance a tool call. */
 const deviceTransitions: Partial<Record<CallState, CallState[]>> = {
@@ -48,14 +49,13 @@ function mapCalls<M extends UIMessage>(message: M, change: (part: ToolPart) => o
  * Adds the tool outputs and approvals from a device's copy of a message. The rest of that copy may
  * be out of date, and is ignored. Returns `stored` itself if there is nothing to add.
  */
-export function withToolResults<M extends UIMessage>(stored: M, local: UIMessage | undefined, withApprovals = true): M {
+export function withToolResults<M extends UIMessage>(stored: M, local: UIMessage | undefined): M {
   const unmatched = local?.parts.filter(isToolUIPart) ?? [];
   return mapCalls(stored, (part) => {
     // Some providers use the same ids in each step, so calls with one id are paired in order.
     const index = unmatched.findIndex((p) => p.toolCallId === part.toolCallId);
     const [own] = index < 0 ? [] : unmatched.splice(index, 1);
     if (!own || !deviceTransitions[callState(part)]?.includes(callState(own))) return part;
-    if (own.state === "approval-responded" && !withApprovals) return part;
     const { state, output, errorText } = own;
     const approved = own.approval?.approved;
     // The device supplies only the decision, and can't change one that is stored.
@@ -65,22 +65,47 @@ export function withToolResults<M extends UIMessage>(stored: M, local: UIMessage
   });
 }
 
-/** Gives a final result to each decided call, for a message that no turn is writing. */
-export function closeCalls<M extends UIMessage>(message: M, errorText = interruptedText): M {
+/** How a message's turn has ended, or "followed" if the chat has also gone on. */
+export type Ending = FinalStatus | "followed";
+
+/** Reports whether a call needs a result from us, because neither a turn nor a device will deliver one. */
+function isAbandoned(part: ToolPart, ending: Ending): boolean {
+  const state = callState(part);
+  if (state === "input-available") return ending !== "done";
+  if (state === "approval-requested") return ending === "followed";
+  return state === "input-streaming" || state === "preliminary" || state === "approval-responded";
+}
+
+/** Gives a final result to each abandoned call. `approvedText` is the result of an approved one. */
+export function closeCalls<M extends UIMessage>(message: M, ending: Ending, approvedText = interruptedText): M {
   return mapCalls(message, (part) => {
-    if (callState(part) === "preliminary" && part.approval) {
-      return { ...part, state: "output-error", errorText, output: undefined, preliminary: undefined };
+    if (!isAbandoned(part, ending)) return part;
+    if (part.state === "approval-responded") {
+      return part.approval.approved ? { ...part, state: "output-error", errorText: approvedText } : { ...part, state: "output-denied" };
     }
-    if (part.state !== "approval-responded") return part;
-    return part.approval?.approved ? { ...part, state: "output-error", errorText } : { ...part, state: "output-denied" };
+    const failed = { ...part, state: "output-error", input: part.input ?? {}, output: undefined, preliminary: undefined };
+    return part.state === "approval-requested"
+      ? { ...failed, errorText: notRunText, approval: undefined } : { ...failed, errorText: interruptedText };
   });
 }
 
-/** Returns the chunks that do the same as {@link closeCalls}, after a turn with this base and these chunks. */
-export function closingChunks(base: UIMessage, chunks: UIMessageChunk[]): UIMessageChunk[] {
-  const finished = new Set(chunks.flatMap((c) =>
-    c.type.startsWith("tool-output-") && "toolCallId" in c && !("preliminary" in c && c.preliminary) ? [c.toolCallId] : []));
-  return decidedCalls(base).filter((part) => !finished.has(part.toolCallId)).map(({ toolCallId, approval }) =>
-    approval?.approved
-      ? { type: "tool-output-error", toolCallId, errorText: interruptedText } : { type: "tool-output-denied", toolCallId });
+/**
+ * Returns the chunks that do the same as {@link closeCalls}. With `keepRunning`, they leave out
+ * the calls that the device may be running, whose results they would overwrite.
+ */
+export function closingChunks(message: UIMessage, status: FinalStatus, keepRunning: boolean): UIMessageChunk[] {
+  return message.parts.filter(isToolUIPart)
+    .filter((part) => isAbandoned(part, status) && !(keepRunning && part.state === "input-available"))
+    .flatMap(({ toolCallId, state, input, approval }): UIMessageChunk[] => {
+      if (approval?.approved === false) return [{ type: "tool-output-denied", toolCallId }];
+      const failure = { type: "tool-output-error" as const, toolCallId, errorText: interruptedText };
+      return state === "input-streaming" && input === undefined
+        ? [{ type: "tool-input-delta", toolCallId, inputTextDelta: "{}" }, failure] : [failure];
+    });
+}
+
+/** Replaces interrupted calls of a provider's own tools with notes, because a provider accepts only its own results for them. */
+export function withoutInterruptedProviderCalls(message: UIMessage): UIMessage {
+  return mapCalls(message, (part) => part.providerExecuted && !part.approval && callState(part) === "interrupted"
+    ? { type: "text", text: `[The call of ${getToolName(part)} was interrupted. It may or may not have taken effect.]` } : part);
 }

@@ -27,6 +27,8 @@ export interface MessageRow {
   timeout_ms: number | null;
   /** Only in a group's chat. */
   author?: string | null;
+  /** Not a column: whether a later row exists. */
+  followed?: boolean;
 }
 
 /** The row of a chat's latest turn. */
@@ -46,30 +48,36 @@ export function errorTextOf(row: MessageRow): string {
  */
 export function inChatOrder(rows: readonly MessageRow[]): MessageRow[] {
   return [...rows].sort((a, b) => a.position - b.position)
-    .map((row, i) => row.status === "streaming" && i < rows.length - 1 ? { ...row, status: "error" } : row);
+    .map((row, i) => i === rows.length - 1 ? row : { ...row, followed: true, status: row.status === "streaming" ? "error" : row.status });
 }
 
 /** The rows of one chat. In its statements, `$1` is the chat's id. */
 export class ChatTable {
+  readonly namespace: string;
+  readonly shortName: string;
+  /** The qualified and quoted name. */
   readonly name: string;
+  readonly columns: string;
   readonly select: string;
   readonly options: { as?: string; group?: string };
 
   constructor(readonly db: Client, readonly chatId: string, { table = "ai.messages", as, group }: TableOptions) {
-    this.name = tableName(table, db.settings.namespace).map(quoted).join(".");
-    this.select = `SELECT chat_id, id, position, message, status, error, base, chunks, timeout_ms${group ? ", author" : ""} ` +
-      `FROM ${this.name} WHERE chat_id = $1`;
+    [this.namespace, this.shortName] = tableName(table, db.settings.namespace);
+    this.name = `${quoted(this.namespace)}.${quoted(this.shortName)}`;
+    this.columns = `id, position, message, status, error, base, chunks, timeout_ms${group ? ", author" : ""}`;
+    this.select = `SELECT chat_id, ${this.columns} FROM ${this.name} WHERE chat_id = $1`;
     this.options = { ...(as === undefined ? {} : { as }), ...(group === undefined ? {} : { group }) };
   }
 
-  query<T = MessageRow>(sql: string, ...params: Param[]): Promise<Result<T>> {
-    return this.db.query<T>(sql, [this.chatId, ...params], this.options);
+  /** Returns a text that identifies the table as a user sees it, for the keys of caches. */
+  scope(user: string): string {
+    const { url, group } = this.db.settings;
+    return JSON.stringify([url, this.name, this.options.group ?? group, user]);
   }
 
-  /** Returns the chat's rows, oldest first. */
-  async rows(): Promise<MessageRow[]> {
+  async query<T = MessageRow>(sql: string, ...params: Param[]): Promise<Result<T>> {
     try {
-      return inChatOrder((await this.query(this.select)).rows);
+      return await this.db.query<T>(sql, [this.chatId, ...params], this.options);
     } catch (error) {
       if (!(this.options.group && error instanceof KalamError && error.code === "COLUMN_NOT_FOUND")) throw error;
       throw new KalamError(error.code, `${error.message}; a group's chat needs the column author and AUTHOR = 'author'`);
@@ -83,7 +91,11 @@ export class ChatTable {
 
   /** Returns the `author` of the caller's rows, which is undefined outside of groups. */
   async caller(): Promise<string | undefined> {
-    if (!this.options.group) return undefined;
+    return this.options.group ? this.user() : undefined;
+  }
+
+  /** Returns the id of the user whose rights the statements have. */
+  async user(): Promise<string> {
     return (await this.db.query<{ id: string }>("SELECT CURRENT_USER() AS id", [], this.options)).rows[0]!.id;
   }
 

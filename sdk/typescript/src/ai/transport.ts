@@ -1,9 +1,12 @@
-import { HttpChatTransport, type ChatTransport, type HttpChatTransportInitOptions, type UIMessage, type UIMessageChunk } from "ai";
+import type { ChatTransport, UIMessage, UIMessageChunk } from "ai";
 import { waitFor } from "../backoff.js";
 import type { Client } from "../client.js";
 import { KalamError } from "../errors.js";
+import { ChatFiles } from "./files.js";
 import { isEmptyAnswer, messageOf } from "./messages.js";
-import { readAnswer } from "./read.js";
+import { postRequest, type PostOptions, type SendRequest } from "./post.js";
+import { readAnswer, type Progress } from "./read.js";
+import { readRows } from "./stored-chat.js";
 import { ChatTable, type TableOptions } from "./table.js";
 import { ChatWatcher, type SetMessages, type WatchOptions } from "./watch.js";
 
@@ -13,17 +16,9 @@ const replaySeconds = 300;
 const maxRememberedChats = 1000;
 
 /** Options for {@link KalamChatTransport}: those of the AI SDK's `DefaultChatTransport`, and a few more. */
-export interface KalamChatTransportOptions<M extends UIMessage = UIMessage>
-  extends TableOptions, Omit<HttpChatTransportInitOptions<M>, "prepareReconnectToStreamRequest"> {
+export interface KalamChatTransportOptions<M extends UIMessage = UIMessage> extends TableOptions, PostOptions<M> {
   /** Sends the client's access token to `api`, in the Authorization header. Defaults to false. */
   sendToken?: boolean;
-}
-
-/** Posts a request as the AI SDK does. Its stream carries the response's JSON instead of chunks. */
-class Poster<M extends UIMessage> extends HttpChatTransport<M> {
-  protected override processResponseStream(body: ReadableStream): ReadableStream {
-    return body;
-  }
 }
 
 /**
@@ -36,19 +31,16 @@ class Poster<M extends UIMessage> extends HttpChatTransport<M> {
 export class KalamChatTransport<M extends UIMessage = UIMessage> implements ChatTransport<M> {
   /** A resumed answer is sent from its start. */
   readonly resumeStreamIsReplay = true;
-  private readonly poster: Poster<M>;
   private readonly watchers = new Set<ChatWatcher<M>>();
   /** The requests and streams in progress on this device. */
-  private readonly active = new Set<{ chatId: string; posted: Promise<unknown> }>();
+  private readonly active = new Set<{ chatId: string; posted: Promise<unknown>; progress: Progress | undefined }>();
   /** By chat, the last answer that this transport has loaded or streamed, and whether it delivered all of it. */
   private readonly delivered = new Map<string, { rowId: string; complete: boolean }>();
 
-  constructor(private readonly db: Client, private readonly options: KalamChatTransportOptions<M> = {}) {
-    this.poster = new Poster(options);
-  }
+  constructor(private readonly db: Client, private readonly options: KalamChatTransportOptions<M> = {}) {}
 
   /** Called by the chat to send, edit or regenerate a message. */
-  async sendMessages(request: Parameters<ChatTransport<M>["sendMessages"]>[0]): Promise<ReadableStream<UIMessageChunk>> {
+  async sendMessages(request: SendRequest<M>): Promise<ReadableStream<UIMessageChunk>> {
     const { chatId, abortSignal } = request;
     const posted = this.post(request);
     const settled = posted.catch(() => undefined);
@@ -78,11 +70,13 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
 
   /** Returns a chat's messages, without a running answer: `resumeStream` delivers that. */
   async loadMessages(chatId: string): Promise<M[]> {
-    const rows = await this.table(chatId).rows();
+    const table = this.table(chatId);
+    const rows = await readRows(table);
     const last = rows.at(-1);
     if (last) this.remember(chatId, last.id, last.status !== "streaming");
     if (last?.status === "streaming") rows.pop();
-    return (await Promise.all(rows.map((row) => messageOf(row)))).filter((m) => !isEmptyAnswer(m)) as M[];
+    const messages = await Promise.all(rows.map((row) => messageOf(row))) as M[];
+    return new ChatFiles(table).withLinks(messages.filter((m) => !isEmptyAnswer(m)));
   }
 
   /**
@@ -91,7 +85,10 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
    */
   watch(chatId: string, setMessages: SetMessages<M>, options: WatchOptions = {}): () => void {
     const watcher = new ChatWatcher(this.table(chatId), setMessages, options);
-    if (!this.isActive(chatId)) watcher.resume();
+    for (const { progress } of [...this.active].filter((a) => a.chatId === chatId)) {
+      watcher.pause();
+      if (progress) watcher.expectAnswer(progress);
+    }
     this.watchers.add(watcher);
     return () => {
       this.watchers.delete(watcher);
@@ -110,13 +107,13 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
   }
 
   /** Returns the id of the answer's row. The request goes on even if the chat aborts. */
-  private async post(request: Parameters<ChatTransport<M>["sendMessages"]>[0]): Promise<string> {
+  private async post(request: SendRequest<M>): Promise<string> {
     const messages = [...request.messages];
     const headers = new Headers(request.headers);
     const token = this.options.sendToken ? await this.db.auth.token(undefined, await this.db.auth.bind()) : undefined;
     if (token) headers.set("Authorization", `Bearer ${token}`);
     const { group } = this.options;
-    const body: ReadableStream = await this.poster.sendMessages(
+    const body = await postRequest(this.options,
       { ...request, messages, headers, body: { ...request.body, ...(group ? { group } : {}) }, abortSignal: undefined });
     const answer = await (new Response(body).json() as Promise<{ answerId?: unknown; group?: unknown } | null>)
       .catch((error: unknown) => {
@@ -128,7 +125,10 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
     if (group && answer.group !== group) {
       throw new KalamError("INVALID_PARAMETER", "the chat route must pass the request's group to streamAnswer");
     }
-    for (const watcher of this.watchersOf(request.chatId)) watcher.markStored(messages.map((m) => m.id));
+    for (const watcher of this.watchersOf(request.chatId)) {
+      watcher.markStored(messages.map((m) => m.id));
+      watcher.expectAnswer({ rowId: answer.answerId, length: 0, ended: false });
+    }
     return answer.answerId;
   }
 
@@ -143,8 +143,9 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
   private stream(chatId: string, rowId: string, resumed: boolean, signal?: AbortSignal): ReadableStream<UIMessageChunk> {
     const delivery = this.remember(chatId, rowId, false);
     const ended = new AbortController();
-    const chunks = readAnswer(this.table(chatId), rowId, resumed, ended.signal);
-    const release = this.pauseWatchers(chatId, Promise.resolve());
+    const progress = { rowId, length: 0, ended: false };
+    const chunks = readAnswer(this.table(chatId), progress, resumed, () => this.watchersOf(chatId).length > 0, ended.signal);
+    const release = this.pauseWatchers(chatId, Promise.resolve(), progress);
     const end = (): void => {
       signal?.removeEventListener("abort", end);
       ended.abort();
@@ -178,10 +179,13 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
   }
 
   /** Leaves the messages to the chat while it sends or streams, until the returned function is called. */
-  private pauseWatchers(chatId: string, posted: Promise<unknown>): () => void {
-    const entry = { chatId, posted };
+  private pauseWatchers(chatId: string, posted: Promise<unknown>, progress?: Progress): () => void {
+    const entry = { chatId, posted, progress };
     this.active.add(entry);
-    for (const watcher of this.watchersOf(chatId)) watcher.pause();
+    for (const watcher of this.watchersOf(chatId)) {
+      watcher.pause();
+      if (progress) watcher.expectAnswer(progress);
+    }
     return () => {
       this.active.delete(entry);
       if (!this.isActive(chatId)) for (const watcher of this.watchersOf(chatId)) watcher.resume();

@@ -4,16 +4,28 @@ import { KalamError } from "../errors.js";
 import { newID } from "../ids.js";
 import type { Statement } from "../requests.js";
 import type { Param } from "../values.js";
+import { hashesIn, withoutLinks, type ChatFiles } from "./files.js";
+import { windowStart } from "./history.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
-import { planRequest, Refusal, type ChatRequest } from "./plan.js";
-import { closeCalls, withToolResults } from "./state.js";
+import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
+import { closeCalls, notRunText, withToolResults } from "./state.js";
+import { StoredChat } from "./stored-chat.js";
 import type { ChatTable, MessageRow } from "./table.js";
 
 /** How often a request is applied again after another one has changed the chat. */
 const maxAttempts = 10;
 /** The number of statements in a transaction is limited, so each inserts many rows. */
 const rowsPerInsert = 500;
-const notRunText = "The tool was not run, because the chat went on before the approval was sent.";
+
+/** The options of `streamAnswer`, with their defaults applied. */
+export interface TurnOptions {
+  timeoutMs: number;
+  maxMessages: number;
+  maxFileBytes: number;
+  cacheBytes: number;
+  fileReferences: boolean;
+  onError: (error: unknown) => void;
+}
 
 /** An answer that has its row, and is ready to be generated. */
 export interface Turn {
@@ -21,15 +33,20 @@ export interface Turn {
   position: number;
   /** The message that the chunks extend. It has parts if the answer continues after a tool call. */
   base: UIMessage;
-  /** The history for the model. */
+  /** The history for the model, with references to files. */
   messages: UIMessage[];
+  /** The user who asked. */
+  user: string;
+  /** The hashes of the files in the messages that the request has removed. */
+  removedFiles: string[];
 }
 
 /** Stores a request's messages and an empty answer in one transaction, after stopping any running answer. */
-export async function beginTurn(table: ChatTable, request: ChatRequest, timeoutMs: number): Promise<Turn> {
+export async function beginTurn(table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions): Promise<Turn> {
+  const messages = request.messages.map(withoutLinks);
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
-      const turn = await tryTurn(table, request, timeoutMs);
+      const turn = await tryTurn(table, files, { ...request, messages }, options);
       if (turn) return turn;
     } catch (error) {
       if (!(error instanceof KalamError)) throw error;
@@ -42,12 +59,41 @@ export async function beginTurn(table: ChatTable, request: ChatRequest, timeoutM
   throw new Refusal(409, "other requests keep changing this chat; try again");
 }
 
-/** Returns undefined if the chat has changed, and must be read again. */
-async function tryTurn(table: ChatTable, request: ChatRequest, timeoutMs: number): Promise<Turn | undefined> {
-  const [rows, caller] = await Promise.all([table.rows(), table.caller()]);
+/** A plan for the newest rows of a chat. */
+interface PlannedRows {
+  plan: Plan;
+  /** The number of earlier rows, which were not read. */
+  skipped: number;
+  rows: MessageRow[];
+  stored: UIMessage[];
+  /** The index in `rows` at which the model's history begins. */
+  start: number;
+}
+
+/** Plans a request, and reads only the rows that it and the model need. Returns undefined if the chat has changed. */
+async function planRows(
+  chat: StoredChat, request: ChatRequest, maxMessages: number, skipped = windowStart(chat.length - 2, maxMessages),
+): Promise<PlannedRows | undefined> {
+  const rows = await chat.rows(skipped);
+  if (!rows) return undefined;
   const stored = await Promise.all(rows.map((row) => messageOf(row)));
+  // Unless one of the request's messages is among these, the others may be old rather than new.
+  const ids = new Set(request.messages.map((m) => m.id));
+  if (skipped > 0 && !stored.some((m) => ids.has(m.id))) return planRows(chat, request, maxMessages, 0);
+  const plan = planRequest(stored, rows.at(-1)?.status === "streaming", request);
+  const start = windowStart(skipped + plan.keep + plan.added.length + (plan.base ? 1 : 0), maxMessages);
+  return start < skipped ? planRows(chat, request, maxMessages, start) : { plan, skipped, rows, stored, start: start - skipped };
+}
+
+/** Returns undefined if the chat has changed, and must be read again. */
+async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions): Promise<Turn | undefined> {
+  const user = await table.user();
+  const caller = table.options.group ? user : undefined;
+  const chat = await StoredChat.open(table, { user, maxBytes: options.cacheBytes });
+  const planned = await planRows(chat, request, options.maxMessages);
+  if (!planned) return undefined;
+  const { plan, skipped, rows, stored, start } = planned;
   const last = rows.at(-1);
-  const plan = planRequest(stored, last?.status === "streaming", request);
   await validate(last ? plan.added : request.messages, caller !== undefined);
   if (plan.base && last && last.author !== caller) {
     throw new Refusal(403, "only the member who asked can approve a tool, supply its result or continue the answer");
@@ -64,35 +110,52 @@ async function tryTurn(table: ChatTable, request: ChatRequest, timeoutMs: number
     }
   }
 
-  const local = new Map(request.messages.map((m) => [m.id, m]));
-  const history = stored.slice(0, plan.keep).map((message, i) => rows[i]!.author === caller
-    ? closeCalls(withToolResults(message, local.get(message.id)), notRunText) : closeCalls(message));
-  const added = plan.added.map((m) => withAuthor(closeCalls(m), caller));
+  const storeFiles = async (m: UIMessage): Promise<UIMessage> => options.fileReferences ? files.store(m, options.onError) : m;
+  const history: UIMessage[] = [];
+  // A changed row gets a new id, so that late writes of an earlier answer find no row.
+  const changed: (Omit<MessageRow, "message"> & { message: UIMessage })[] = [];
+  for (const [i, row] of rows.slice(0, plan.keep).entries()) {
+    let message = stored[i]!;
+    if (row.author === caller) {
+      if (row === last) {
+        message = closeCalls(withToolResults(message, request.messages.find((m) => m.id === message.id)), "followed", notRunText);
+      }
+      const hasChanged = row.base !== null || message !== stored[i];
+      message = await storeFiles(message);
+      if (hasChanged) changed.push({ ...row, message });
+      // The inline files of an old chat may exceed the size of a transaction.
+      else if (message !== stored[i]) await chat.replaceMessage(skipped + i, JSON.stringify(message));
+    }
+    history.push(closeCalls(message, "followed"));
+  }
+  const added: UIMessage[] = [];
+  for (const message of plan.added) added.push(await storeFiles(withAuthor(closeCalls(message, "followed"), caller)));
   const base = plan.base ?? withAuthor<UIMessage>({ id: generateId(), role: "assistant", parts: [] }, caller);
   const top = last?.position ?? 0;
-  const turn = { rowId: newID(), position: top + added.length + 1, base,
-    messages: [...history, ...added, base].filter((m) => !isEmptyAnswer(m)) };
+  const messages = [...history, ...added, base].slice(start).filter((m) => !isEmptyAnswer(m));
+  // Some providers refuse a history that begins with an answer.
+  if (skipped + start > 0) messages.splice(0, messages.findIndex((m) => m.role === "user"));
+  const turn = { rowId: newID(), position: top + added.length + 1, base, messages, user, removedFiles: hashesIn(stored.slice(plan.keep)) };
 
-  // A changed row gets a new id, so that late writes of an earlier answer find no row.
-  const changed = history.flatMap((message, i) => {
-    const row = rows[i]!;
-    return row.author === caller && (row.base !== null || message !== stored[i]) ? [{ ...row, message }] : [];
-  });
   const messageRows = [
     ...changed.filter((row) => !isEmptyAnswer(row.message)),
     ...added.map((message, i) => ({ position: top + i + 1, status: "done", error: null, message })),
   ].map(({ position, status, error, message }) => ({ id: newID(), position, status, error, message: JSON.stringify(message) }));
   await table.db.transaction([
     failIfChanged(table, top),
+    ...(last ? [failIfDeleted(table, last.id)] : []),
     ...deletions(table, changed, rows.slice(plan.keep)),
     ...insertions(table, messageRows),
     ...insertions(table, [
-      { id: turn.rowId, position: turn.position, status: "streaming", base: JSON.stringify(base), timeout_ms: timeoutMs }]),
+      { id: turn.rowId, position: turn.position, status: "streaming", base: JSON.stringify(base), timeout_ms: options.timeoutMs }]),
   ], table.options);
   return turn;
 }
 
 async function validate(messages: UIMessage[], inGroup: boolean): Promise<void> {
+  if (messages.some((m) => m.parts[0]?.type === stubPart.type)) {
+    throw new Refusal(400, "the request leaves out messages that are not stored; send all messages");
+  }
   if (messages.length > 0 && !(await safeValidateUIMessages({ messages })).success) {
     throw new Refusal(400, "a new message is not a valid UI message; check its role and parts");
   }
@@ -110,6 +173,15 @@ function failIfChanged({ name, chatId }: ChatTable, top: number): Statement {
   return {
     sql: `INSERT INTO ${name} (chat_id, id, position) SELECT chat_id, id, position FROM ${name} WHERE chat_id = ? AND position > ?`,
     params: [chatId, top],
+  };
+}
+
+/** Returns a statement that fails with DUPLICATE_KEY, by inserting a row twice, if the last row was deleted since it was read. */
+function failIfDeleted({ name, chatId }: ChatTable, rowId: string): Statement {
+  return {
+    sql: `INSERT INTO ${name} (chat_id, id, position) SELECT ?, ?, 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice ` +
+      `WHERE NOT EXISTS (SELECT 1 FROM ${name} WHERE chat_id = ? AND id = ?)`,
+    params: [chatId, rowId, chatId, rowId],
   };
 }
 
