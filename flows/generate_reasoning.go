@@ -39,7 +39,9 @@ type reasoningProgress struct {
 	done bool
 }
 
-func (g *generation) newReasoningWriter() *reasoningWriter { return &reasoningWriter{generation: g} }
+func (g *generation) newReasoningWriter() *reasoningWriter {
+	return &reasoningWriter{generation: g}
+}
 
 // add is called by the goroutine that reads the response.
 func (w *reasoningWriter) add(d modelapi.Delta) {

@@ -19,7 +19,7 @@ type Part struct {
 
 	OmitsReasoning bool `json:"omitsReasoning,omitempty"` // see modelapi.Message
 	Aside          bool `json:"aside,omitempty"`          // the model wrote this reasoning as a text
-	BeforeResults  bool `json:"beforeResults,omitempty"`  // it is in the message of the calls before it
+	BeforeResults  bool `json:"beforeResults,omitempty"`  // it continues the message of a call
 
 	ToolName     string          `json:"toolName,omitempty"` // of a dynamic-tool
 	CallID       string          `json:"toolCallId,omitempty"`

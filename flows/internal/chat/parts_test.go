@@ -47,7 +47,8 @@ var messages = []struct {
 		responsesItem(`{"type":"reasoning","id":"rs_2","encrypted_content":"e2","summary":[]}`),
 		responsesItem(`{"type":"function_call","id":"fc_1","call_id":"1","name":"f","arguments":` + quoted + `}`),
 		`{"type":"response.completed"}`},
-		`{"encrypted_content":"e","id":"rs_1","summary":[{"text":"h","type":"summary_text"},{"text":"m","type":"summary_text"}],"type":"reasoning"},` +
+		`{"encrypted_content":"e","id":"rs_1","summary":[{"text":"h","type":"summary_text"},{"text":"m","type":"summary_text"}],` +
+			`"type":"reasoning"},` +
 			`{"content":[{"annotations":[],"text":"a","type":"output_text"}],"id":"msg_1","phase":"commentary","role":"assistant",` +
 			`"status":"completed","type":"message"},{"encrypted_content":"e2","id":"rs_2","summary":[],"type":"reasoning"},` +
 			`{"arguments":` + quoted + `,"call_id":"1","id":"fc_1","name":"f","type":"function_call"}`},
@@ -110,7 +111,8 @@ func TestParts_giveTheSameRequest(t *testing.T) {
 }
 
 func TestParts_anEditedValueReplacesItsExactText(t *testing.T) {
-	turn := []modelapi.Message{{Role: modelapi.RoleAssistant, ToolCalls: []modelapi.ToolCall{{ID: "1", Name: "f", Arguments: `{"z":1,"a":2}`}}},
+	turn := []modelapi.Message{
+		{Role: modelapi.RoleAssistant, ToolCalls: []modelapi.ToolCall{{ID: "1", Name: "f", Arguments: `{"z":1,"a":2}`}}},
 		{Role: modelapi.RoleTool, CallID: "1", Text: `{"z":1,"a":2}`}}
 	got := throughColumn(t, turn, strings.NewReplacer(`"a":2`, `"a":3`))
 	if want := `{"a":3,"z":1}`; got[0].ToolCalls[0].Arguments != want || got[1].Text != want {

@@ -25,7 +25,7 @@ func anthropicRequest(m Model, c *conversation) (string, object) {
 	question := c.question()
 	for i, t := range c.turns {
 		if i == question {
-			markAnthropicCache(list.messages, c.options["cache_control"])
+			markAnthropicCache(list.messages, c.cacheControl)
 		}
 		if t.Role == RoleUser {
 			list.add("user", t.content(anthropicFile, textPart)...)

@@ -108,7 +108,8 @@ func (m Message) Blocks() (blocks []Block) {
 
 // WithoutCalls returns the message without its tool calls.
 func (m Message) WithoutCalls() Message {
-	return m.WithBlocks(slices.DeleteFunc(m.Blocks(), func(b Block) bool { return b.Kind == BlockCall }))
+	isCall := func(b Block) bool { return b.Kind == BlockCall }
+	return m.WithBlocks(slices.DeleteFunc(m.Blocks(), isCall))
 }
 
 // WithoutCommentary turns the texts that the model has marked as commentary into asides.

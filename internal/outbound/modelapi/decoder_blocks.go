@@ -34,7 +34,7 @@ func (d *decoder) addOpaqueBlock(raw json.RawMessage) *partialBlock {
 }
 
 // addText appends a JSON string, which may be null or missing, to a block. It returns the text.
-// The blocks must have the answer in the order of its arrival, so a stray text extends the last one.
+// The blocks have the answer in the order of its arrival, so a stray text extends the last one.
 func (d *decoder) addText(b *partialBlock, value json.RawMessage) string {
 	text := d.decodeText(value)
 	if text == "" || !d.reserve(len(text)) {

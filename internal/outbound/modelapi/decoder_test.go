@@ -43,8 +43,10 @@ var recordings = []struct {
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":39,"cache_read_input_tokens":20}}`), "{30 9}"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"completion_tokens":9,"total_tokens":59,"cache_read_input_tokens":20}}`), "{50 9} cached=20"},
 	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"prompt_tokens_details":{"cached_tokens":8}}}`), "{30 0} cached=8"},
-	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"prompt_tokens_details":null,"prompt_cache_hit_tokens":99}}`), "cached=30"},
-	{OpenAIResponses, events(`{"type":"response.completed","response":{"usage":{"input_tokens":9,"input_tokens_details":{"cached_tokens":8}}}}`),
+	{OpenAI, events(choice("", "stop"), `{"usage":{"prompt_tokens":30,"prompt_tokens_details":null,"prompt_cache_hit_tokens":99}}`),
+		"cached=30"},
+	{OpenAIResponses, events(`{"type":"response.completed","response":{"usage":{"input_tokens":9,` +
+		`"input_tokens_details":{"cached_tokens":8}}}}`),
 		"{9 0} cached=8"},
 	{Anthropic, anthropicStream("end_turn", `{"type":"message_delta","usage":{"cache_read_input_tokens":5}}`), "{8 4} cached=5"},
 	{Gemini, events(`{"candidates":[{"finishReason":"STOP"}],"usageMetadata":{"promptTokenCount":7,"cachedContentTokenCount":4}}`),
@@ -90,7 +92,8 @@ var recordings = []struct {
 	{OpenAIResponses, events(`{"type":"response.incomplete","response":{"incomplete_details":{"reason":"reasoning_deadline_exceeded"}}}`),
 		"final: the service interrupted"},
 	// All items end together, as in llama.cpp.
-	{OpenAIResponses, events(`{"type":"response.output_item.added","item":{"type":"message"}}`, `{"type":"response.output_text.delta","delta":"a"}`,
+	{OpenAIResponses, events(`{"type":"response.output_item.added","item":{"type":"message"}}`,
+		`{"type":"response.output_text.delta","delta":"a"}`,
 		`{"type":"response.output_item.added","item":{"type":"message"}}`, `{"type":"response.output_text.delta","delta":"b"}`,
 		`{"type":"response.completed","response":{"output":[{"type":"message","phase":"commentary","content":[{"text":"a"}]},`+
 			`{"type":"message","content":[{"text":"b"}]},{"type":"new","a":1},{"type":"function_call","call_id":"1","name":"f"}]}}`),
@@ -148,6 +151,20 @@ func nextRequest(t *testing.T, m Model, message Message) string {
 		t.Fatal(err)
 	}
 	return string(body)
+}
+
+func TestModel_marksQuestionsAtOpenAI(t *testing.T) {
+	const url = "https://api.openai.com/v1"
+	for m, want := range map[Model]bool{
+		{URL: url, Name: "gpt-6-luna"}: true, {URL: url, Name: "gpt-5.6-sol"}: true, {URL: url, Name: "gpt-5.5"}: false,
+		{URL: url, Name: "gpt-6-luna", Options: `{"prompt_cache_options":null}`}: false,
+		{URL: "https://example.com/v1", Name: "gpt-6-luna"}:                      false,
+	} {
+		m.API = OpenAIResponses // the request is only built
+		if body := nextRequest(t, m, Message{Role: RoleUser}); strings.Contains(body, "prompt_cache_breakpoint") != want {
+			t.Errorf("%+v gets %s", m, body)
+		}
+	}
 }
 
 // Releases up to 0.5 have stored such messages in runs that wait for a tool.

@@ -208,7 +208,8 @@ func (d *decoder) geminiTextBlock() *partialBlock {
 	if d.current != nil && d.current.kind == BlockText {
 		return d.current
 	}
-	if n := len(d.blocks); n > 1 && d.blocks[n-1].kind == BlockReasoning && d.blocks[n-2] == d.lastText {
+	if n := len(d.blocks); n > 1 && d.blocks[n-1].kind == BlockReasoning &&
+		d.blocks[n-2] == d.lastText {
 		return d.lastText
 	}
 	return d.addBlock(BlockText)

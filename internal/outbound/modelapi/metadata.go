@@ -96,10 +96,11 @@ func (m Model) ownBlocks(message Message) (blocks []ownBlock) {
 		blocks = append(blocks, block)
 	}
 	// Without a call or a text after it, reasoning is refused.
-	for n := len(blocks); n > 0 && blocks[n-1].Kind == BlockReasoning && message.ToolCalls == nil; n-- {
-		blocks = blocks[:n-1]
+	n := len(blocks)
+	for n > 0 && blocks[n-1].Kind == BlockReasoning && len(message.ToolCalls) == 0 {
+		n--
 	}
-	return blocks
+	return blocks[:n]
 }
 
 // joinPlainTexts joins consecutive texts that have no metadata.

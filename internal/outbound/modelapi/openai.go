@@ -13,6 +13,19 @@ var (
 	openAIModel = regexp.MustCompile(`^(o\d|gpt-\d)`)
 )
 
+var breakpointModel = regexp.MustCompile(`^gpt-(5\.[6-9]|5\.\d\d|[6-9]|\d\d)\b`)
+
+// marksQuestions reports whether each question gets a breakpoint for OpenAI's prompt cache.
+//
+// Newer models match their cache only at breakpoints, and set one by themselves. That one is never
+// found again if the app adds something to the current question only, such as memories.
+func (m Model) marksQuestions(options object) bool {
+	if option, ok := options["prompt_cache_options"]; ok {
+		return option != nil
+	}
+	return strings.HasPrefix(m.URL, "https://api.openai.com/") && breakpointModel.MatchString(m.Name)
+}
+
 func (m Model) isOpenAI() bool {
 	return openAIHost.MatchString(m.URL) || openAIModel.MatchString(m.Name)
 }
@@ -53,16 +66,12 @@ func openAIRequest(m Model, c *conversation) (string, object) {
 }
 
 // openAIQuestion returns the content of a user's turn in both of OpenAI's APIs.
-//
-// Newer models look for a cached beginning only at breakpoints, and put one at the end. That is
-// never found again if the app adds something to the current question only.
 func (c *conversation) openAIQuestion(t turn, file func(File) any, text func(string) any) any {
-	marked := c.options["prompt_cache_options"] != nil
-	if len(t.Files) == 0 && !marked {
+	if len(t.Files) == 0 && !c.marksQuestions {
 		return t.Text
 	}
 	parts := t.content(file, text)
-	if last, ok := parts[len(parts)-1].(object); ok && marked {
+	if last, ok := parts[len(parts)-1].(object); ok && c.marksQuestions {
 		last["prompt_cache_breakpoint"] = object{"mode": "explicit"}
 	}
 	return parts

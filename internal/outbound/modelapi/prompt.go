@@ -87,15 +87,17 @@ var toolName = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_-]{0,63}$`)
 
 // conversation is a prompt in the form that all APIs accept.
 type conversation struct {
-	system  string
-	turns   []turn // none is empty, and the last one is the user's or has results
-	tools   []Tool
-	schema  json.RawMessage // for the service to enforce
-	options object          // of the model
+	system string
+	turns  []turn // none is empty, and the last one is the user's or has results
+	tools  []Tool
+	schema json.RawMessage // for the service to enforce
 
 	noToolCalls, noTruncation bool
 	needsReasoning            bool // each message of the assistant must have reasoning_content
 	droppedReasoning          bool // after a refusal
+
+	marksQuestions bool // for OpenAI's prompt cache
+	cacheControl   any  // the option for Anthropic's
 }
 
 // turn is a message of the user or the assistant.
@@ -110,7 +112,8 @@ type turn struct {
 
 func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 	c = &conversation{noToolCalls: p.NoToolCalls, noTruncation: p.NoTruncation}
-	c.options, _ = m.options() // checked by Validate
+	options, _ := m.options() // checked by Validate
+	c.marksQuestions, c.cacheControl = m.marksQuestions(options), options["cache_control"]
 	if c.tools, err = checkTools(p.Tools); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ var (
 	mistralModel  = regexp.MustCompile(`(?i)[sx]tral`) // also Devstral, Pixtral and so on
 
 	aboutSchema      = regexp.MustCompile(`(?i)schema|json|response.format|output_config|grammar`)
+	aboutBreakpoint  = regexp.MustCompile(`(?i)breakpoint`)
 	aboutSignature   = regexp.MustCompile(`(?i)signature|encrypted.content`)
 	missingReasoning = regexp.MustCompile(`reasoning_content.*(passed back|missing)`)
 )
@@ -68,6 +69,9 @@ func (c *conversation) adapt(e *Error) (changed bool) {
 	case !c.needsReasoning && missingReasoning.MatchString(e.Message):
 		c.needsReasoning = true
 		return true
+	case c.marksQuestions && aboutBreakpoint.MatchString(e.Message):
+		c.marksQuestions = false
+		return true
 	case c.schema != nil && aboutSchema.MatchString(e.Message):
 		c.schema = nil // the instruction remains
 		return true
@@ -91,7 +95,7 @@ func (t turn) hasReasoning() bool {
 	})
 }
 
-// dropReasoning removes reasoning, signatures and the ids of items. It reports whether there were any.
+// dropReasoning removes reasoning, signatures and item ids. It reports whether there were any.
 func dropReasoning(turns []turn) (changed bool) {
 	for i := range turns {
 		t := &turns[i]

@@ -157,8 +157,8 @@ func (d *decoder) addUnstreamedText(b *partialBlock, content []responsesPart) {
 
 func textsOf(parts []responsesPart) (texts []string) {
 	for _, part := range parts {
-		text := new(stringJoiner).decode(string(part.Text)) + new(stringJoiner).decode(string(part.Refusal))
-		if text != "" {
+		var j stringJoiner
+		if text := j.decode(string(part.Text)) + j.decode(string(part.Refusal)); text != "" {
 			texts = append(texts, text)
 		}
 	}
