@@ -31,6 +31,7 @@ type object = map[string]any
 // provider is a program that serves the models chat and embedder.
 type provider struct {
 	name, api, path     string
+	chatAPI             string // if it is not api
 	chatHost, embedHost string
 	// These are options of a model. The chat model is too small to follow instructions, so the first
 	// two force it to make toolCall, and to go on for long. The last refuses a long text to embed.
@@ -58,9 +59,18 @@ func TestProviders(t *testing.T) {
 			append(args, "--host", host, "--port", port, "--threads", "1", "--parallel", "1")...)
 		return address
 	}
+	llamaChat := func(context int) string {
+		return llama("-m", chat, "-c", fmt.Sprint(context), "--temp", "0",
+			"--chat-template-file", "testdata/chat.jinja")
+	}
+	llamaEmbedder := llama("-m", embedder, "--embeddings")
+	t.Run("prompt cache", func(t *testing.T) {
+		testPromptCache(t, provider{api: "openai", chatAPI: "openai-responses", path: "/v1",
+			chatHost: llamaChat(8192), embedHost: llamaEmbedder})
+	})
 	for _, p := range []provider{{
-		name: "llama.cpp", api: "openai", path: "/v1", embedHost: llama("-m", embedder, "--embeddings"),
-		chatHost:  llama("-m", chat, "-c", fmt.Sprint(contextTokens), "--temp", "0", "--chat-template-file", "testdata/chat.jinja"),
+		name: "llama.cpp", api: "openai", path: "/v1",
+		chatHost: llamaChat(contextTokens), embedHost: llamaEmbedder,
 		callsTool: `{"tool_choice": "required"}`, goesOn: `{"ignore_eos": true}`,
 	}, {
 		name: "Ollama", api: "ollama", chatHost: ollama, embedHost: ollama, wholeTexts: `{"truncate": false}`,

@@ -2,6 +2,7 @@ package realmodel_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"image"
@@ -22,16 +23,24 @@ type assistant struct {
 	root, user *blackbox.Client
 }
 
-func testTemplate(t *testing.T, p provider) {
+// startTemplate starts a server with the template's schema, and with the provider's models.
+func startTemplate(t *testing.T, p provider) *testkit.Server {
 	s := testkit.Start(t, "KALAMDB_FLOWS_HOSTS="+p.chatHost+","+p.embedHost)
 	schema := readFile(t, "../../../cli/cmd/kalam/project/assistant/schema.sql")
 	for _, host := range []string{p.chatHost, p.embedHost} {
 		schema = strings.Replace(schema, "https://api.openai.com/v1", "http://"+host+p.path, 1)
 	}
 	root := s.Root()
-	testkit.Must(t, root, strings.NewReplacer("'openai'", "'"+p.api+"'", "secret = ?", "secret = 'none'",
-		"gpt-4o-mini", "chat", "text-embedding-3-small", "embedder").Replace(schema))
-	testkit.Must(t, root, "ALTER MODEL embedder SET (options = $1)", p.wholeTexts)
+	testkit.Must(t, root, strings.ReplaceAll(schema, "secret = ?", "secret = 'none'"))
+	testkit.Must(t, root, "ALTER MODEL chat SET (name = 'chat', api = $1)", cmp.Or(p.chatAPI, p.api))
+	testkit.Must(t, root, "ALTER MODEL embedder SET (name = 'embedder', api = $1, options = $2)",
+		p.api, p.wholeTexts)
+	return s
+}
+
+func testTemplate(t *testing.T, p provider) {
+	s := startTemplate(t, p)
+	root := s.Root()
 	for i, c := range []struct {
 		name string
 		run  func(*assistant)
