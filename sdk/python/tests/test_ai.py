@@ -24,7 +24,7 @@ from chat import (
     tool_call,
 )
 from harness import PASSWORD, PATIENCE, REPOSITORY, Server, unique, until
-from kalamdb import AsyncClient, Client, NotFoundError
+from kalamdb import AsyncClient, Client, InvalidRequestError, NotFoundError
 from kalamdb.ai import Call, Chunk, stream_answer
 from relay import Relay
 
@@ -176,6 +176,14 @@ async def test_bad_options_raise_errors(chat: Chat) -> None:
             await chat.turn([], question("hi"))
     chat.options = {"table": "ai.missing"}
     with pytest.raises(NotFoundError):
+        await chat.turn([], question("hi"))
+
+
+async def test_a_groups_table_needs_the_author(chat: Chat, root: Client, namespace: str) -> None:
+    schema = example("schema.sql", "ai-sdk.md").replace("ai.messages", f"{namespace}.messages")
+    root.exec(f"{schema.replace('users', 'groups')} CREATE GROUP '{namespace}'")
+    chat.route, chat.options = root.in_group(namespace), {"table": f"{namespace}.messages"}
+    with pytest.raises(InvalidRequestError, match="needs the column author"):
         await chat.turn([], question("hi"))
 
 

@@ -88,7 +88,7 @@ def generate(
 ) -> Generate:
     set_tracing_disabled(True)
     config = SimpleNamespace(
-        MODEL="gpt-5.5", get_weather=tools.get_weather, send_mail=tools.send_mail
+        MODEL="gpt-6-luna", get_weather=tools.get_weather, send_mail=tools.send_mail
     )
     monkeypatch.setitem(sys.modules, "config", config)
     (tmp_path / recipe).write_text(example(recipe))

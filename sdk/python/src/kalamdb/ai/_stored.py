@@ -53,8 +53,10 @@ class StoredChat:
 
     def _list(self, cached: list[_Entry], settled: list[_Entry]) -> list[_Entry] | None:
         """Return entries for all rows, or None if one of the settled rows has changed."""
+        # Naming the column reports a table without it, also for an empty chat.
+        count = "COUNT(COALESCE(author, ''))" if self._table.group else "COUNT(*)"
         groups = self._table.query(
-            f"SELECT MAX(position) AS position, COUNT(*) AS count, BIT_XOR({_VERSION}) AS version, "
+            f"SELECT MAX(position) AS position, {count} AS count, BIT_XOR({_VERSION}) AS version, "
             f"SUM({_SIZE}) AS size",
             "GROUP BY GREATEST(position, $2)",
             settled[-1].position if settled else _BEFORE_ALL,
