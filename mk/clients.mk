@@ -59,6 +59,10 @@ PYTEST = cd sdk/python && CI=true KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON
 python: build lint-python ## check the Python package and test it against a server (needs Python 3.11 with venv)
 	$(PYTEST)
 
+python-chat: build sdk-build python-tools ## compare Python's chat route with TypeScript's, and use its agents in Chromium (needs Python 3.11 with venv, Node 20, npm and Chromium)
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_PYTHON=$(PYTHON)/python \
+	    node sdk/typescript/test/run.mjs $(wildcard tests/clients/python-chat/*.test.mjs)
+
 lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
 	@$(MAKE) -s -C tests/clients/mysqlclients lint
 	cd examples/team-chat && npm run -s check
@@ -66,15 +70,16 @@ lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_
 lint-python: python-tools
 	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
 	    $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy
-	cd sdk/python && f='../../tests/bench/recovery.py ../../tests/clients/modelnames/check.py' && $(PYTHON)/ruff check --config pyproject.toml $$f && \
+	cd sdk/python && f='../../tests/bench/recovery.py ../../tests/clients/modelnames/check.py ../../tests/clients/python-chat/commands.py' && \
+	    $(PYTHON)/ruff check --config pyproject.toml $$f && \
 	    $(PYTHON)/ruff format --check --config pyproject.toml $$f && \
-	    MYPYPATH=src $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy $$f
+	    MYPYPATH=src:tests $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy $$f
 
 smoke-typescript: build sdk-build ## run the TypeScript client's tests of queries and live queries
 	cd sdk/typescript && KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_JOBS=$(JOBS) \
 	    npm test -- test/sql.test.mjs test/live.test.mjs
-smoke-python: build python-tools ## run the Python client's tests of queries and live queries
-	$(PYTEST) tests/test_query.py tests/test_live.py
+smoke-python: build python-tools ## run the Python client's tests of queries, live queries and the chat writer
+	$(PYTEST) tests/test_query.py tests/test_live.py tests/test_ai.py
 smoke-mysql: build $(GOTESTSUM) ## use a server with PyMySQL and SQLAlchemy
 	@$(MAKE) -s -C tests/clients/mysqlclients python
 	@$(call mysqlclients,^TestKalamDB_clients/^(pymysql|sqlalchemy)$$)
