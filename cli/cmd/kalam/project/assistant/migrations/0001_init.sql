@@ -139,7 +139,7 @@ CREATE FLOW `app`.`answer` ON INSERT OF turns WHEN NEW.state = 'pending' DO (
     UNION ALL SELECT 0, 'system', 'You are a helpful assistant. Be brief.', NULL, NULL
     ORDER BY id, role DESC)
     TOOLS (add_note, list_notes, delete_note WITH APPROVAL TIMEOUT '30m')
-    INTO turns.answer PARTS parts
+    INTO turns.answer PARTS parts WITH REASONING
     WHERE id = NEW.id AND state = 'pending' AND NOT stopping ON ERROR CONTINUE;
   WHEN STEP.reply.tool_calls > 0 UPDATE turns SET label = STEP.reply.label WHERE id = NEW.id;
   WHEN STEP.reply.finish_reason IN ('error', 'content_filter', 'refusal') UPDATE turns SET problem =
