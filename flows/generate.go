@@ -98,12 +98,15 @@ func (g *generation) end(ctx context.Context, id session.Identity, finish modela
 	switch {
 	case err == nil:
 		return g.output(finish, nil), g.handOver(finish)
-	case ctx.Err() != nil && t.ctx.Err() == nil: // only the run was cancelled
-		return nil, cmp.Or(g.closeParts(t.ctx, id), err)
+	case ctx.Err() != nil && t.shard.ctx.Err() == nil: // the run was cancelled, or its flow dropped
+		return nil, cmp.Or(g.closeParts(t.shard.ctx, id), err)
 	case errors.Is(err, errRowGone):
 		err = cmp.Or(g.closeParts(ctx, id), g.handOver(finishCancelled))
 		return g.output(finishCancelled, nil), err
 	case ctx.Err() != nil || errors.Is(err, errRowHasText) || !t.failsForGood(r, err):
+		if g.reasoning != "" && ctx.Err() == nil { // the row may be stopped before the next attempt
+			return nil, cmp.Or(g.closeParts(ctx, id), err)
+		}
 		return nil, err
 	}
 	if unwritten := g.closeParts(ctx, id); unwritten != nil || !g.ContinueOnError {

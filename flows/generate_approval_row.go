@@ -1,14 +1,13 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/flows/internal/chat"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
@@ -21,8 +20,8 @@ var (
 		"ask the flow's creator to check it with EXPLAIN FLOW RUN")
 )
 
-// waitingStep returns the step of a stored run with a pending approval, for use by a statement. It
-// can read and write the step's row, but must not store the run.
+// waitingStep returns the step of a run that no worker has. It can read and write the step's row,
+// but must not store the run.
 func (s *Service) waitingStep(ctx context.Context, in ident.ShardID, r *run) (
 	g *generation, id session.Identity, err error,
 ) {
@@ -79,28 +78,8 @@ func (g *generation) checkShown(ctx context.Context, id session.Identity, d *dec
 		return err
 	}
 	cells, err := w.readColumns(ctx, g.Parts)
-	if err == nil && !showsCall(cells[0].Textual(), d.ID, calls[n]) {
-		return errRowGone
+	if err != nil || !showsCall(cells[0].Textual(), d.ID, calls[n]) {
+		return cmp.Or(err, errRowGone)
 	}
-	return err
-}
-
-// withdrawApproval closes the turn of a cancelled run, given its last stored state, if the row
-// still shows its request. The call was not made then, since the row shows a decision first.
-func (s *Service) withdrawApproval(ctx context.Context, in ident.ShardID, r *run) error {
-	g, id, err := s.waitingStep(ctx, in, r)
-	if err != nil {
-		return err
-	}
-	w, err := g.reopenRow(ctx, id)
-	if err != nil {
-		return err
-	}
-	cells, err := w.readColumns(ctx, g.Parts)
-	if err != nil || !slices.ContainsFunc(chat.ParseParts(cells[0].Textual()), func(p chat.Part) bool {
-		return p.Approval.ID == r.Approval.ID && p.Approval.Undecided()
-	}) {
-		return err
-	}
-	return g.writeClosedTurn(ctx, id)
+	return g.checkNotEdited(ctx, id, calls[n].Name)
 }

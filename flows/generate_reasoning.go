@@ -70,7 +70,7 @@ func (w *reasoningWriter) write(ctx context.Context) error {
 	}
 	parts := chat.PartsOf(append(g.Turn(), unfinishedMessage(now.text, "")), g.Decisions)
 	if !now.done {
-		parts[len(parts)-1].State = "streaming"
+		parts[len(parts)-1].State = stateStreaming
 	}
 	err := g.row.setParts(ctx, g.Parts, g.withTurnID(parts))
 	w.written, w.next = now, time.Now().Add(max(minReasoningPause, g.run.of.StreamInterval,

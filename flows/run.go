@@ -43,6 +43,7 @@ type run struct {
 	ctx       context.Context
 	stop      context.CancelFunc
 	cancelled bool // guarded by the stream's lock
+	closing   bool // likewise; see closeCancelledTurns
 
 	usedPage *writeset.Write // deletes the outcome of Child when the run is next recorded
 	failure  error           // that has ended the run in this process

@@ -60,12 +60,16 @@ func (s *Service) Trim(ctx context.Context) error {
 	return cmp.Or(s.trimReceipts(ctx), s.topics.Trim(ctx))
 }
 
-func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
-	keep := s.opts.Keep
-	if keep <= 0 {
-		keep = keepCompleted
+// retention returns how long completed runs are stored.
+func (s *Service) retention() time.Duration {
+	if s.opts.Keep <= 0 {
+		return keepCompleted
 	}
-	below := flowrun.FinalName(clock.SeqAt(s.Now().Add(-keep)), "")
+	return s.opts.Keep
+}
+
+func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
+	below := flowrun.FinalName(clock.SeqAt(s.Now().Add(-s.retention())), "")
 	for left := trimChunk; left == trimChunk; {
 		err := system.Retry(ctx, func() error {
 			v := s.DB.View()
@@ -85,6 +89,7 @@ func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
 
 // leftOver returns the writes that remove the documents of dropped flows and the pages of ended
 // loops from a shard and, with sweep, the runs that failed long ago or whose group was dropped.
+// It closes the turns of a dropped flow first.
 func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	old []writeset.Write, err error,
 ) {
@@ -94,6 +99,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	reload := sync.OnceValue(func() error {
 		return cmp.Or(s.Log.Barrier(ctx, ident.SystemShard), s.load())
 	})
+	turns := droppedTurns{Service: s, shard: n, flows: make(map[int]*Flow), left: trimChunk}
 	var unknown error
 	dropped := func(flow int) bool {
 		if s.flow(flow) == nil {
@@ -129,7 +135,8 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 		if err != nil {
 			return err
 		}
-		if abandoned || dropped(flow) && !s.awaitsFlow(decode) ||
+		if abandoned ||
+			dropped(flow) && unknown == nil && !s.awaitsFlow(decode) && turns.close(ctx, decode) ||
 			r.State == flowrun.Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
 			old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
 		}

@@ -222,7 +222,7 @@ func (sh *shard) stream(id int) *stream {
 func (sh *shard) wake(t *stream) {
 	if sh.woken, sh.busy = true, true; !t.served {
 		t.served = true
-		sh.workers.Go(t.serve)
+		t.goWorker(t.serve)
 	}
 	t.kick()
 }
@@ -423,6 +423,9 @@ func (sh *shard) renewFlow(id int, f *Flow) {
 			sh.mu.Lock()
 			delete(sh.streams, id)
 			sh.mu.Unlock()
+			if old := sh.known.flow(id); old != nil && old.hasParts() {
+				sh.workers.Go(func() { t.closeDroppedTurns(old) })
+			}
 		}
 		return
 	}

@@ -3,6 +3,7 @@ package flows
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -44,6 +46,7 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 	if err != nil {
 		return "", err
 	}
+	fair.Pause(ctx) // closing a turn needs a slot of its own
 	r, err := s.cancelOne(ctx, shard, id)
 	if err != nil {
 		return "", err
@@ -53,10 +56,10 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 			"run %s has completed, so there is nothing to cancel", id)
 	}
 	message := "run " + id + " is cancelled"
-	if before != nil && !before.State.Final() && before.Approval.Pending() {
+	if before != nil && !before.State.Ended() {
 		before.of = r.of
-		if err := ignoreRowGone(s.withdrawApproval(ctx, shard, before)); err != nil {
-			message += ", but its row still asks for approval: " + string(codeOfFailure(err))
+		if _, _, err := s.readOpenTurn(ctx, shard, before); !errors.Is(err, errRowGone) {
+			message += ", but its row may still show an open call; see the server's log"
 		}
 	}
 	for children := 1; ; children++ {
@@ -192,6 +195,7 @@ func (t *stream) cancelInMemory(id string) bool {
 	}
 	r.cancelled = true
 	switch {
+	case r.closing:
 	case slices.Contains(t.settled, r):
 		t.endWork(r)
 	case r.stop != nil:

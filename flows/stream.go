@@ -40,6 +40,7 @@ type stream struct {
 	// delayed is set once the flow is known to have left changes unread; see afterGap. It belongs
 	// to the stream's goroutine.
 	delayed bool
+	working sync.WaitGroup // the stream's goroutine and its workers
 
 	mu       sync.Mutex
 	read     clock.Seq // up to here changes have become runs

@@ -17,6 +17,7 @@ const (
 // keep writes the runs that have settled, if they are many or have waited long enough.
 func (t *stream) keep() error {
 	t.mu.Lock()
+	t.closeCancelledTurns()
 	batch := t.settled[:min(len(t.settled), pageRuns)] // no worker has them any more
 	early := len(batch) < pageRuns && time.Now().Before(t.keepAt)
 	t.mu.Unlock()

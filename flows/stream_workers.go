@@ -80,8 +80,17 @@ func (t *stream) next(name string) *run {
 // start gives a goroutine to each run that may start in a lane. REQUIRES: t.mu is held.
 func (t *stream) start(name string) {
 	for r := t.next(name); r != nil; r = t.next(name) {
-		t.workers.Go(func() { t.work(name, r) })
+		t.goWorker(func() { t.work(name, r) })
 	}
+}
+
+// goWorker starts one of the stream's goroutines.
+func (t *stream) goWorker(do func()) {
+	t.working.Add(1)
+	t.workers.Go(func() {
+		defer t.working.Done()
+		do()
+	})
 }
 
 // work does a run, and then further ones of its lane.
