@@ -39,7 +39,8 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 	if err != nil {
 		return answer, err
 	}
-	prompt := modelapi.Prompt{NoToolCalls: !g.mayCall(), NoTruncation: g.Parts != ""}
+	prompt := modelapi.Prompt{NoToolCalls: !g.mayCall(), NoTruncation: g.Parts != "",
+		ShowReasoning: g.Reasoning}
 	if g.Schema != "" {
 		prompt.Schema = []byte(g.Schema)
 	}

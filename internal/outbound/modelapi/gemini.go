@@ -33,6 +33,9 @@ func geminiRequest(m Model, c *conversation) (string, object) {
 	if m.MaxTokens > 0 {
 		body["generationConfig"] = object{"maxOutputTokens": m.MaxTokens}
 	}
+	if c.asksForSummary {
+		merge(body, object{"generationConfig": object{"thinkingConfig": object{"includeThoughts": true}}})
+	}
 	var tools []object
 	for _, t := range c.tools { // "parameters" would take only a subset of JSON Schema
 		tools = append(tools, t.declare("parametersJsonSchema"))

@@ -31,6 +31,8 @@ type Prompt struct {
 	Schema json.RawMessage
 	// NoTruncation makes Ollama report a full context instead of dropping text.
 	NoTruncation bool
+	// ShowReasoning asks OpenAIResponses and Gemini for a summary of the reasoning.
+	ShowReasoning bool
 }
 
 // Message is a message of a conversation. It can be stored as JSON.
@@ -93,6 +95,7 @@ type conversation struct {
 	schema json.RawMessage // for the service to enforce
 
 	noToolCalls, noTruncation bool
+	asksForSummary            bool // of the reasoning
 	needsReasoning            bool // each message of the assistant must have reasoning_content
 	droppedReasoning          bool // after a refusal
 
@@ -114,6 +117,7 @@ func (m Model) newConversation(p Prompt) (c *conversation, err error) {
 	c = &conversation{noToolCalls: p.NoToolCalls, noTruncation: p.NoTruncation}
 	options, _ := m.options() // checked by Validate
 	c.marksQuestions, c.cacheControl = m.marksQuestions(options), options["cache_control"]
+	c.asksForSummary = p.ShowReasoning && (m.API == OpenAIResponses || m.API == Gemini)
 	if c.tools, err = checkTools(p.Tools); err != nil {
 		return nil, err
 	}

@@ -158,6 +158,18 @@ func TestModel_Generate_RemembersARefusal(t *testing.T) {
 	}
 }
 
+func TestModel_Generate_ShowReasoning(t *testing.T) {
+	p := modelapi.Prompt{Messages: question.Messages, ShowReasoning: true}
+	for api, want := range map[modelapi.API]string{modelapi.OpenAIResponses: `"summary":"auto"`, modelapi.Gemini: `"includeThoughts":true`} {
+		s := modeltest.Start(t)
+		s.Fail(modeltest.Failure{Status: 400, Message: "Your organization must be verified to generate reasoning summaries."})
+		mustGenerate(t, s.Model(api), p)
+		if r := s.Requests(); len(r) != 2 || !strings.Contains(r[0].Body, want) || strings.Contains(r[1].Body, want) {
+			t.Errorf("%s got %+v", api, r)
+		}
+	}
+}
+
 func TestModel_Generate_CacheBreakpoints(t *testing.T) {
 	s := modeltest.Start(t)
 	p := modelapi.Prompt{Messages: []modelapi.Message{{Role: "user", Text: "a"}, {Role: "assistant", Text: "b"}, {Role: "user", Text: "c"}}}

@@ -19,6 +19,7 @@ var (
 
 	aboutSchema      = regexp.MustCompile(`(?i)schema|json|response.format|output_config|grammar`)
 	aboutBreakpoint  = regexp.MustCompile(`(?i)breakpoint`)
+	aboutSummary     = regexp.MustCompile(`(?i)summar|reasoning|thinking|thought`)
 	aboutSignature   = regexp.MustCompile(`(?i)signature|encrypted.content`)
 	missingReasoning = regexp.MustCompile(`reasoning_content.*(passed back|missing)`)
 )
@@ -71,6 +72,10 @@ func (c *conversation) adapt(e *Error) (changed bool) {
 		return true
 	case c.marksQuestions && aboutBreakpoint.MatchString(e.Message):
 		c.marksQuestions = false
+		return true
+	case c.asksForSummary && aboutSummary.MatchString(e.Message) &&
+		!aboutSignature.MatchString(e.Message):
+		c.asksForSummary = false // the model doesn't reason, or the account is not verified
 		return true
 	case c.schema != nil && aboutSchema.MatchString(e.Message):
 		c.schema = nil // the instruction remains

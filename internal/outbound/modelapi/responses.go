@@ -39,6 +39,9 @@ func responsesRequest(m Model, c *conversation) (string, object) {
 	if m.MaxTokens > 0 {
 		body["max_output_tokens"] = m.MaxTokens
 	}
+	if c.asksForSummary {
+		body["reasoning"] = object{"summary": "auto"}
+	}
 	var tools []object
 	for _, t := range c.tools { // strict would make optional parameters required
 		tools = append(tools, merge(t.declare("parameters"), object{"type": "function", "strict": false}))
