@@ -54,9 +54,33 @@ func generate(root *actor) script {
 			ana.expect(asks, "SELECT COUNT(*) FROM @.asks JOIN @.notes ON %s WHERE who = '@_ana'%s",
 				isWhole, hasParts)
 		},
-		last: imported.last,
+		last: func() {
+			decided.last()
+			imported.last()
+			reasoningAndCachedTokens(root)
+		},
 	}
 }
+
+// reasoningAndCachedTokens uses clauses that release 0.5 lacks, so it runs only in script.last.
+func reasoningAndCachedTokens(root *actor) {
+	eve := root.newUser("eve")
+	root.exec("CREATE TABLE @.thoughts (id INT PRIMARY KEY, answer TEXT, parts JSON, cached INT)")
+	root.exec("CREATE FLOW @.think ON INSERT OF @.thoughts DO (STEP a GENERATE USING @_chat "+
+		"MESSAGES (SELECT 'user' AS role, '%s' AS content) INTO thoughts.answer "+
+		"PARTS parts WITH REASONING WHERE id = NEW.id; "+
+		"UPDATE thoughts SET cached = STEP.a.cached_tokens WHERE id = NEW.id) "+
+		"WITH (retries = 20, backoff = '100ms')", askToThink)
+	eve.exec("INSERT INTO @.thoughts (id) VALUES (1)")
+	eve.await(cachedTokens, "SELECT cached FROM @.thoughts")
+	eve.expect("reasoning done Hmm. Done.", "SELECT CONCAT_WS(' ', parts->>'$[1].type', "+
+		"parts->>'$[1].state', parts->>'$[1].text', answer) FROM @.thoughts")
+}
+
+const (
+	askToThink   = "think"
+	cachedTokens = 7
+)
 
 // approvals adds calls that wait, and checks that only the approved ones are made, once each.
 func approvals(root *actor) script {
@@ -105,11 +129,17 @@ func approvals(root *actor) script {
 			ben.await(asked-asked/2, "SELECT COUNT(*)"+inState+"'output-denied'")
 			ben.expect(asked/2, "SELECT COUNT(*) FROM @.notes")
 		},
+		last: func() {
+			ask()
+			ben.await(1, "SELECT COUNT(*)"+inState+"'approval-requested'")
+			root.exec("DROP FLOW IF EXISTS @.ask_first")
+			ben.await(1, "SELECT COUNT(*)"+inState+"'output-error'")
+		},
 	}
 }
 
 // callToolThenQuoteIt is a model that calls the tool note with a new word each time, and then
-// answers with the word that the tool has returned.
+// answers with the word that the tool has returned. To askToThink it reasons and answers instead.
 func callToolThenQuoteIt(w http.ResponseWriter, r *http.Request) {
 	var request struct {
 		Messages []struct{ Role, Content string }
@@ -127,6 +157,11 @@ func callToolThenQuoteIt(w http.ResponseWriter, r *http.Request) {
 		word := strings.TrimSuffix(strings.TrimPrefix(last.Content, `[{"token":"`), `"}]`)
 		send(`{"content": "I noted "}`, "null")
 		send(fmt.Sprintf(`{"content": %q}`, word), `"stop"`)
+	} else if last.Content == askToThink {
+		send(`{"reasoning_content": "Hmm."}`, "null")
+		send(`{"content": "Done."}`, `"stop"`)
+		fmt.Fprintf(w, `data: {"choices": [], "usage": {"prompt_tokens": 10, "completion_tokens": 2, `+
+			`"prompt_tokens_details": {"cached_tokens": %d}}}`+"\n\n", cachedTokens)
 	} else {
 		send(`{"content": "Wait."}`, "null")
 		send(`{"tool_calls": [{"index": 0, "id": "c", "function": {"name": "note", `+
