@@ -37,7 +37,12 @@ async function run(t, server, seed) {
   let phase = "idle";
   const approved = [];
   let call, step;
-  const setCall = (state) => want.at(-1).splice(-1, 1, state);
+  // The chat before a running regenerate, until that calls a tool.
+  let before;
+  const setCall = (state) => {
+    want.at(-1).splice(-1, 1, state);
+    before = undefined;
+  };
   // The finished messages that the model has seen, as JSON.
   let seen = [];
   const answer = async () => {
@@ -54,8 +59,13 @@ async function run(t, server, seed) {
     if (["tool", "mailing", "waiting", "locating"].includes(phase)) setCall("output-error");
     phase = "idle";
   };
+  const fail = () => {
+    if (before && phase === "writing") want = before;
+    interrupt();
+  };
   const ask = (keep, added, send) => {
     interrupt();
+    before = added.length === 0 ? want : undefined;
     seen = seen.slice(0, keep);
     want = [...want.slice(0, keep), ...added, []];
     void send();
@@ -83,6 +93,17 @@ async function run(t, server, seed) {
     },
     edit: (tab, at) => ask(at, [[`e${step}`]], () => tab.chat.sendMessage({ text: `e${step}`, messageId: tab.chat.messages[at].id })),
     regenerate: (tab, at) => ask(at + 1, [], () => tab.chat.regenerate({ messageId: tab.chat.messages[at + 1].id })),
+    async regenerateInVain(tab, at) {
+      interrupt();
+      void tab.chat.regenerate({ messageId: tab.chat.messages[at + 1].id });
+      call = await a.nextCall();
+      if (pick(2) === 0) call.emit({ type: "error", error: new Error("refused") });
+      else assert.equal(await tab.transport.stop("c"), true);
+    },
+    modelFails() {
+      call.emit({ type: "error", error: new Error("overloaded") });
+      fail();
+    },
     finish() {
       call.finish();
       phase = "idle";
@@ -126,7 +147,7 @@ async function run(t, server, seed) {
     async routeDies() {
       await a.killRoute();
       await a.db.query("UPDATE ai.messages SET timeout_ms = 20 WHERE status = 'streaming'");
-      interrupt();
+      fail();
     },
     async reload() {
       const i = pick(2);
@@ -135,10 +156,10 @@ async function run(t, server, seed) {
       tabs[i] = open();
     },
   };
-  const always = ["send", "sendPhoto", "edit", "regenerate", "reload", "repeatApproval"];
+  const always = ["send", "sendPhoto", "edit", "regenerate", "regenerate", "regenerateInVain", "reload", "repeatApproval"];
   const choices = {
     idle: [...always, "editBySql", "editBySql"],
-    writing: [...always, "finish", "stop", "routeDies", ...Array(8).fill("callTool"),
+    writing: [...always, "finish", "stop", ...Array(2).fill(["routeDies", "modelFails"]).flat(), ...Array(8).fill("callTool"),
       ...Array(3).fill(["callServerTool", "callDeviceTool"]).flat()],
     mailing: [...always, ...Array(3).fill(["stop", "routeDies"]).flat()],
     locating: [...always, ...Array(4).fill("sendResult")],
@@ -174,6 +195,7 @@ async function run(t, server, seed) {
   await until(() => tabs.every((tab) => isDeepStrictEqual(withoutLinks(tab.chat.messages), withoutLinks(stored))), "tabs equal to the stored chat");
   const files = new Set(JSON.stringify(stored).match(/(?<=kalamdb-file:)\w+/g));
   assert.deepEqual(new Set((await a.db.query("SELECT name FROM ai.user_files")).rows.map((file) => file.name)), files);
+  assert.equal((await a.db.query("SELECT id FROM ai.messages")).rowCount, want.length, "no row is left hidden");
   assert.deepEqual([a.calls, runs.length], [[], approved.length]);
 }
 

@@ -1,18 +1,19 @@
 // Sends the same random requests to streamAnswer and to stream_answer. Their responses, their rows
-// and the model's history must be equal. KALAM_SEED selects other requests.
+// and the model's history must be equal. KALAM_SEED selects other requests, and KALAM_ROUNDS their number.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { streamAnswer } from "../../../sdk/typescript/dist/ai/index.js";
+import { KalamChatTransport, streamAnswer } from "../../../sdk/typescript/dist/ai/index.js";
 import { createClient } from "../../../sdk/typescript/dist/index.js";
 import { chatServer, example, plain } from "../../../sdk/typescript/test/ai.mjs";
 import { random } from "../../../sdk/typescript/test/server.mjs";
 import { startCommands } from "./python.mjs";
 
 const seed = Number(process.env.KALAM_SEED ?? 1);
+const rounds = Number(process.env.KALAM_ROUNDS ?? 20);
 const below = random(seed);
 const oneOf = (...values) => values[below(values.length)];
 const several = (max, make) => Array.from({ length: below(max + 1) }, make);
-const members = { ann: "writer", bob: "writer", cy: "reader" };
+const members = { ann: "writer", bob: "writer", cy: "reader", di: "admin" };
 let lastId = 0;
 
 function randomQuestion(id = `q${++lastId}`) {
@@ -23,7 +24,11 @@ function randomQuestion(id = `q${++lastId}`) {
     ...(below(10) === 0 && { metadata: oneOf({ author: "eve" }, "text") }) };
 }
 
-function randomAnswer(continued) {
+function randomAnswer(continued, regenerates) {
+  if (regenerates && below(2) === 0) {
+    return [{ type: "start", messageId: `a${++lastId}` }, { type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta: oneOf("", "cut") },
+      oneOf({ type: "abort" }, { type: "error", errorText: "failed" })];
+  }
   const results = continued.filter((part) => part.approval?.approved && below(2) === 0)
     .map(({ toolCallId }) => ({ type: "tool-output-available", toolCallId, output: "done", preliminary: below(4) === 0 }));
   const parts = several(3, (_, i) => {
@@ -55,7 +60,8 @@ function randomRequest(shown) {
   const ask = () => ({ messages: [...replied, randomQuestion()] });
   if (!target) return ask();
   const stub = () => ({ ...replied.at(-1), parts: [{ type: "stored" }, ...replied.at(-1).parts.filter((part) => part.toolCallId)] });
-  return oneOf(ask, ask, () => ({ messages: [stub(), randomQuestion()] }), () => ({ messages: replied }), () => ({ messages: replied }),
+  const again = () => ({ trigger: "regenerate-message", messages: shown.slice(0, shown.findLastIndex((m) => m.role === "user") + 1) });
+  return oneOf(again, again, ask, ask, () => ({ messages: [stub(), randomQuestion()] }), () => ({ messages: replied }), () => ({ messages: replied }),
     () => ({ messages: replied, messageId: target.id }),
     () => target.role === "user" ? { messages: [...shown.slice(0, index), randomQuestion(target.id)], messageId: target.id }
       : { trigger: "regenerate-message", messages: shown.slice(0, index), messageId: oneOf(target.id, undefined) })();
@@ -86,17 +92,19 @@ test(`both routes treat random requests alike, with seed ${seed}`, async (t) => 
       python("post", server.url, key, body, chunks, { ...options, max_messages: maxMessages, max_file_bytes: maxFileBytes }),
   };
   const statuses = new Set();
-  for (let round = 0; round < 20; round++) {
+  let keptAnswers = 0;
+  for (let round = 0; round < rounds; round++) {
     const scope = round % 2 === 1 ? { group: "team" } : {};
     const table = scope.group ? "ai.group_messages" : "ai.messages";
     const limits = { maxMessages: oneOf(undefined, 2, 5), maxFileBytes: oneOf(10_000, 1 << 20) };
     const views = [[]];
     for (let step = 0; step < 20; step++) {
-      const as = scope.group ? oneOf("ann", "ann", "ann", "ann", "ann", "bob", "bob", "cy") : "ann";
+      const as = scope.group ? oneOf("ann", "ann", "ann", "ann", "ann", "bob", "bob", "cy", "di") : "ann";
       const request = plain({ trigger: "submit-message", fileReferences: below(3) > 0, ...randomRequest(below(6) === 0 ? oneOf(...views) : views.at(-1)) });
       const stored = new Set(views.at(-1).at(-1)?.parts.map((part) => part.approval?.id));
       const chunks = randomAnswer(request.messages.at(-1)?.id === views.at(-1).at(-1)?.id
-        ? request.messages.at(-1).parts.filter((part) => stored.has(part.approval?.id) && part.state === "approval-responded" && !request.messageId) : []);
+        ? request.messages.at(-1).parts.filter((part) => stored.has(part.approval?.id) && part.state === "approval-responded" && !request.messageId) : [],
+      request.trigger === "regenerate-message");
       const dies = below(6) === 0;
       const timeout = oneOf(86_400_000, -1); // has other members wait, or not
       const outcomes = [];
@@ -106,19 +114,23 @@ test(`both routes treat random requests alike, with seed ${seed}`, async (t) => 
         const select = `SELECT * FROM ${table} WHERE chat_id = $1 ORDER BY position`;
         const { rows } = await db.query(select, [id], { ...scope, as: "ann" });
         if (outcome.status === 200) assert.deepEqual(JSON.parse(body), { answerId: rows.at(-1).id, ...scope });
+        const shown = plain(await new KalamChatTransport(db, { ...scope, table, as: "ann" }).loadMessages(id))
+          .map((m) => JSON.parse(JSON.stringify(m).replace(/"http[^"#]*#/g, '"')));
         // The row of a writer that was killed just before its end.
         if (dies && outcome.status === 200) {
           await db.query(`UPDATE ${table} SET status = 'streaming', message = NULL, timeout_ms = $3 WHERE chat_id = $1 AND id = $2`,
             [id, rows.at(-1).id, timeout], { ...scope, as });
         }
-        outcomes.push({ ...outcome, refusal: outcome.status === 200 ? null : body.replace(/chat_id = .*? was/, ""), rows: rows.map((row) => ({ ...row, chat_id: null, id: null,
+        outcomes.push({ ...outcome, shown, refusal: outcome.status === 200 ? null : body.replace(/chat_id = .*? was/, ""), rows: rows.map((row) => ({ ...row, chat_id: null, id: null,
           message: JSON.parse(row.message), base: JSON.parse(row.base), chunks: row.chunks.split("\n").filter(Boolean).map((line) => JSON.parse(line)) })) });
       }
       assert.deepEqual(outcomes[1], outcomes[0]);
       assert.deepEqual(outcomes[0].errors, []);
       statuses.add(outcomes[0].status);
-      views.push(outcomes[0].rows.map((row) => row.message).filter(Boolean));
+      if (outcomes[0].rows.some((row) => row.message?.replacedBy)) keptAnswers++;
+      views.push(outcomes[0].shown);
     }
   }
   assert.deepEqual([...statuses].sort(), [200, 400, 403, 409]);
+  assert.ok(keptAnswers > 0, "no regenerate has failed");
 });

@@ -7,6 +7,7 @@ import { ChatFiles } from "./files.js";
 import { modelHistory } from "./history.js";
 import { messageOf } from "./messages.js";
 import { parseRequest, Refusal } from "./plan.js";
+import { concludeAttempt } from "./regenerate.js";
 import type { AnswerStatus, FinalStatus } from "./state.js";
 import { ChatTable, type TableOptions } from "./table.js";
 import { beginTurn, type Turn } from "./turn.js";
@@ -93,6 +94,9 @@ function checkLimit(name: string, value: number, min: number): void {
   throw new KalamError("INVALID_PARAMETER", `${name} must be an integer of at least ${min}, got ${value}`);
 }
 
+const hasCall = (lines: string): boolean => lines.includes('"toolCallId"');
+const hasText = (lines: string): boolean => /"delta":"[^"]/.test(lines);
+
 /** Starts the stream of an answer. */
 type OpenStream = (abortSignal: AbortSignal) => Promise<ReadableStream<UIMessageChunk>>;
 
@@ -110,6 +114,8 @@ class AnswerWriter {
   private written = "";
   private appending: Promise<void> | undefined;
   private appendFailed = false;
+  /** Whether this is the attempt of a regenerate, and has stored no text or tool call yet. */
+  private awaitsOutput: boolean;
   private hasStart = false;
   private onChunk = (): void => undefined;
 
@@ -118,7 +124,9 @@ class AnswerWriter {
     private readonly turn: Turn,
     private readonly timeoutMs: number,
     private readonly onError: (error: unknown) => void,
-  ) {}
+  ) {
+    this.awaitsOutput = turn.isAttempt;
+  }
 
   async run(open: OpenStream): Promise<void> {
     const { signal } = this.abort;
@@ -207,14 +215,11 @@ class AnswerWriter {
   }
 
   private async appendPending(): Promise<void> {
-    const { table, turn } = this;
     try {
       while (this.pending !== "") {
         const lines = this.pending;
         this.pending = "";
-        await table.query(`UPDATE ${table.name} SET chunks = CONCAT(chunks, $3) WHERE chat_id = $1 AND id = $2`,
-          turn.rowId, lines);
-        this.written += lines;
+        await this.appendLines(lines);
         await sleep(appendPauseMs);
       }
     } catch (error) {
@@ -222,6 +227,21 @@ class AnswerWriter {
       this.fail(error);
     }
     this.appending = undefined;
+  }
+
+  /** Text that arrives after a stop must not replace the old answer of a regenerate. A tool call is always stored. */
+  private async appendLines(lines: string): Promise<void> {
+    const { table, turn } = this;
+    const onlyIfRunning = this.awaitsOutput && !hasCall(lines);
+    const { rowCount } = await table.query(`UPDATE ${table.name} SET chunks = CONCAT(chunks, $3) WHERE chat_id = $1 AND id = $2` +
+      (onlyIfRunning ? " AND status = 'streaming'" : ""), turn.rowId, lines);
+    if (onlyIfRunning && rowCount === 0) {
+      this.end("stopped");
+      this.pending = hasCall(this.pending) ? lines + this.pending : "";
+      return;
+    }
+    this.written += lines;
+    this.awaitsOutput = onlyIfRunning && !hasText(lines);
   }
 
   /** The error's message is not stored, because it may contain secrets. */
@@ -247,14 +267,16 @@ class AnswerWriter {
         this.status = "error";
       });
     const setStatus = table.endTurn(turn.rowId, this.status as FinalStatus, this.error);
+    // A later regenerate may have set the message aside already.
     const setMessage = {
-      sql: `UPDATE ${table.name} SET message = $3 WHERE chat_id = $1 AND id = $2`,
+      sql: `UPDATE ${table.name} SET message = $3 WHERE chat_id = $1 AND id = $2 AND message IS NULL`,
       params: [table.chatId, turn.rowId, JSON.stringify(message)],
     };
     // A failed append may still have been applied. Readers then build the message from the chunks.
     if (!this.appendFailed) {
       try {
-        await table.db.transaction([setMessage, setStatus], table.options);
+        const conclusion = turn.isAttempt ? concludeAttempt(table, turn.position, message) : [];
+        await table.db.transaction([setMessage, setStatus, ...conclusion], table.options);
         return;
       } catch (error) {
         this.onError(error); // for example a quota, which the status alone does not exceed

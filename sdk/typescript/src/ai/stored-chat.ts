@@ -66,9 +66,9 @@ export class StoredChat {
   }
 
   /** Replaces the message of a row, unless the row has changed since it was read. */
-  async replaceMessage(index: number, message: string): Promise<void> {
+  async replaceMessage(position: number, message: string): Promise<void> {
     const { table } = this;
-    const { row, version } = this.entries[index]!;
+    const { row, version } = this.entries.find((entry) => entry.position === position)!;
     await table.query(`UPDATE ${table.name} SET message = $3 WHERE chat_id = $1 AND id = $2 AND ${versionSql} = $4`,
       row!.id, message, Number(version));
   }

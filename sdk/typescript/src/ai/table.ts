@@ -29,6 +29,8 @@ export interface MessageRow {
   author?: string | null;
   /** Not a column: whether a later row exists. */
   followed?: boolean;
+  /** Not a column: the position of the attempt for which a regenerate has set the row aside. */
+  replacedBy?: number;
 }
 
 /** The row of a chat's latest turn. */

@@ -6,8 +6,9 @@ import { ChatFiles } from "./files.js";
 import { isEmptyAnswer, messageOf } from "./messages.js";
 import { postRequest, type PostOptions, type SendRequest } from "./post.js";
 import { readAnswer, type Progress } from "./read.js";
+import { failedAttempt, isSilent, visibleRows, withoutSilentAttempt } from "./regenerate.js";
 import { readRows } from "./stored-chat.js";
-import { ChatTable, type TableOptions } from "./table.js";
+import { ChatTable, errorTextOf, type TableOptions } from "./table.js";
 import { ChatWatcher, type SetMessages, type WatchOptions } from "./watch.js";
 
 /** How long after its end an answer is sent again to a page whose messages were loaded elsewhere. */
@@ -65,15 +66,25 @@ export class KalamChatTransport<M extends UIMessage = UIMessage> implements Chat
     if (!last || last.timeout_ms === null) return null; // not an answer with chunks
     const known = this.delivered.get(chatId);
     const missing = known?.rowId === last.id ? !known.complete : last.idle_seconds < replaySeconds;
-    return last.status === "streaming" || missing ? this.stream(chatId, last.id, true, abortSignal) : null;
+    if (last.status !== "streaming" && !missing) return null;
+    const failed = last.status !== "streaming" || isSilent(last) ? await failedAttempt(this.table(chatId)) : undefined;
+    if (!failed) return this.stream(chatId, last.id, true, abortSignal);
+    // Its output would appear beside the old answer.
+    this.remember(chatId, failed.id, true);
+    return failed.status !== "error" ? null : new ReadableStream({ start(controller) {
+      controller.enqueue({ type: "error", errorText: errorTextOf(failed) });
+      controller.close();
+    } });
   }
 
   /** Returns a chat's messages, without a running answer: `resumeStream` delivers that. */
   async loadMessages(chatId: string): Promise<M[]> {
     const table = this.table(chatId);
-    const rows = await readRows(table);
-    const last = rows.at(-1);
-    if (last) this.remember(chatId, last.id, last.status !== "streaming");
+    const stored = await withoutSilentAttempt(table, await readRows(table));
+    const rows = await visibleRows(stored);
+    const last = stored.at(-1);
+    // After a failed regenerate, `resumeStream` still has the error to report.
+    if (last) this.remember(chatId, last.id, last.status !== "streaming" && last === rows.at(-1));
     if (last?.status === "streaming") rows.pop();
     const messages = await Promise.all(rows.map((row) => messageOf(row))) as M[];
     return new ChatFiles(table).withLinks(messages.filter((m) => !isEmptyAnswer(m)));

@@ -8,6 +8,7 @@ import { hashesIn, withoutLinks, type ChatFiles } from "./files.js";
 import { windowStart } from "./history.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
+import { deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
 import { closeCalls, notRunText, withToolResults } from "./state.js";
 import { StoredChat } from "./stored-chat.js";
 import type { ChatTable, MessageRow } from "./table.js";
@@ -39,6 +40,8 @@ export interface Turn {
   user: string;
   /** The hashes of the files in the messages that the request has removed. */
   removedFiles: string[];
+  /** Whether a regenerate has set messages aside for this answer. */
+  isAttempt: boolean;
 }
 
 /** Stores a request's messages and an empty answer in one transaction, after stopping any running answer. */
@@ -64,6 +67,8 @@ interface PlannedRows {
   plan: Plan;
   /** The number of earlier rows, which were not read. */
   skipped: number;
+  allRows: MessageRow[];
+  /** Those of `allRows` that are visible. */
   rows: MessageRow[];
   stored: UIMessage[];
   /** The index in `rows` at which the model's history begins. */
@@ -74,15 +79,18 @@ interface PlannedRows {
 async function planRows(
   chat: StoredChat, request: ChatRequest, maxMessages: number, skipped = windowStart(chat.length - 2, maxMessages),
 ): Promise<PlannedRows | undefined> {
-  const rows = await chat.rows(skipped);
-  if (!rows) return undefined;
+  const allRows = await chat.rows(skipped);
+  if (!allRows) return undefined;
+  const rows = await visibleRows(allRows);
   const stored = await Promise.all(rows.map((row) => messageOf(row)));
-  // Unless one of the request's messages is among these, the others may be old rather than new.
   const ids = new Set(request.messages.map((m) => m.id));
-  if (skipped > 0 && !stored.some((m) => ids.has(m.id))) return planRows(chat, request, maxMessages, 0);
+  // Unless one of the request's messages is among these, the others may be old rather than new.
+  // If the first row is hidden, some skipped ones may be too, and must not count as messages.
+  const needsAll = !stored.some((m) => ids.has(m.id)) || rows[0]?.id !== allRows[0]?.id;
+  if (skipped > 0 && needsAll) return planRows(chat, request, maxMessages, 0);
   const plan = planRequest(stored, rows.at(-1)?.status === "streaming", request);
   const start = windowStart(skipped + plan.keep + plan.added.length + (plan.base ? 1 : 0), maxMessages);
-  return start < skipped ? planRows(chat, request, maxMessages, start) : { plan, skipped, rows, stored, start: start - skipped };
+  return start < skipped ? planRows(chat, request, maxMessages, start) : { plan, skipped, allRows, rows, stored, start: start - skipped };
 }
 
 /** Returns undefined if the chat has changed, and must be read again. */
@@ -92,20 +100,22 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const chat = await StoredChat.open(table, { user, maxBytes: options.cacheBytes });
   const planned = await planRows(chat, request, options.maxMessages);
   if (!planned) return undefined;
-  const { plan, skipped, rows, stored, start } = planned;
-  const last = rows.at(-1);
+  const { plan, skipped, allRows, rows, stored, start } = planned;
+  const last = allRows.at(-1);
   await validate(last ? plan.added : request.messages, caller !== undefined);
-  if (plan.base && last && last.author !== caller) {
+  if (plan.base && last && rows.at(-1)?.author !== caller) {
     throw new Refusal(403, "only the member who asked can approve a tool, supply its result or continue the answer");
   }
   if (last?.status === "streaming") {
     if (last.author === caller) {
-      await table.apply(table.endTurn(last.id, "stopped"));
+      // As a stopped answer, the output of a dead writer would replace the old one.
+      const attempt = endsWithAttempt(allRows) ? await table.lastRow() : undefined;
+      await table.apply(table.endTurn(last.id, attempt && isSilent(attempt) ? "error" : "stopped"));
       return undefined;
     }
     const current = await table.lastRow();
     if (current?.id !== last.id || current.status !== "streaming") return undefined;
-    if (current.idle_seconds * 1000 <= (current.timeout_ms ?? 0)) {
+    if (!isSilent(current)) {
       throw new Refusal(409, "another member's answer is still running; try again when it has ended");
     }
   }
@@ -116,7 +126,7 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const changed: (Omit<MessageRow, "message"> & { message: UIMessage })[] = [];
   for (const [i, row] of rows.slice(0, plan.keep).entries()) {
     let message = stored[i]!;
-    if (row.author === caller) {
+    if (row.author === caller && row.replacedBy === undefined) {
       if (row === last) {
         message = closeCalls(withToolResults(message, request.messages.find((m) => m.id === message.id)), "followed", notRunText);
       }
@@ -124,7 +134,7 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
       message = await storeFiles(message);
       if (hasChanged) changed.push({ ...row, message });
       // The inline files of an old chat may exceed the size of a transaction.
-      else if (message !== stored[i]) await chat.replaceMessage(skipped + i, JSON.stringify(message));
+      else if (message !== stored[i]) await chat.replaceMessage(row.position, JSON.stringify(message));
     }
     history.push(closeCalls(message, "followed"));
   }
@@ -135,7 +145,13 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const messages = [...history, ...added, base].slice(start).filter((m) => !isEmptyAnswer(m));
   // Some providers refuse a history that begins with an answer.
   if (skipped + start > 0) messages.splice(0, messages.findIndex((m) => m.role === "user"));
-  const turn = { rowId: newID(), position: top + added.length + 1, base, messages, user, removedFiles: hashesIn(stored.slice(plan.keep)) };
+  const tail = rows.slice(plan.keep);
+  const removed = stored.slice(plan.keep);
+  const visibleIds = new Set(rows.map((row) => row.id));
+  const hidden = allRows.filter((row) => !visibleIds.has(row.id)).map(unwrapped);
+  const removedFiles = hashesIn([...removed, ...await Promise.all(hidden.map((row) => messageOf(row)))]);
+  const isAttempt = !plan.base && added.length === 0 && !removed.every(isEmptyAnswer);
+  const turn = { rowId: newID(), position: top + added.length + 1, base, messages, user, removedFiles, isAttempt };
 
   const messageRows = [
     ...changed.filter((row) => !isEmptyAnswer(row.message)),
@@ -144,7 +160,9 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   await table.db.transaction([
     failIfChanged(table, top),
     ...(last ? [failIfDeleted(table, last.id)] : []),
-    ...deletions(table, changed, rows.slice(plan.keep)),
+    ...settleAttempts(table, rows, hidden, (row) => row.author === caller || row.position > (tail[0]?.position ?? top)),
+    ...deletions(table, changed, isAttempt ? undefined : tail[0]),
+    ...(isAttempt ? setAside(table, tail, removed, turn.position) : []),
     ...insertions(table, messageRows),
     ...insertions(table, [
       { id: turn.rowId, position: turn.position, status: "streaming", base: JSON.stringify(base), timeout_ms: options.timeoutMs }]),
@@ -185,13 +203,27 @@ function failIfDeleted({ name, chatId }: ChatTable, rowId: string): Statement {
   };
 }
 
-/** Deletes some single rows, and the rows at the end of the chat. */
-function deletions({ name, chatId }: ChatTable, single: { id: string }[], tail: MessageRow[]): Statement[] {
+/** Deletes the rows that earlier regenerates have left hidden, and restores those that failed ones have set aside. */
+function settleAttempts(table: ChatTable, visible: MessageRow[], hidden: MessageRow[], mayDelete: (row: MessageRow) => boolean): Statement[] {
+  const failed = hidden.filter((row) => row.replacedBy === undefined);
+  const replaced = new Set(hidden.flatMap((row) => row.replacedBy ?? []));
+  const kept = new Map(visible.flatMap((row) => row.replacedBy === undefined ? [] : [[row.replacedBy, row.id] as const]));
+  // Only the rows that are set aside tell that an attempt is one, so they stay as long as it does.
+  for (const row of failed) if (!mayDelete(row)) kept.delete(row.position);
+  return [
+    ...[...replaced].map((attempt) => deleteAside(table, attempt)),
+    ...[...kept].flatMap(([attempt, rowId]) => [failIfDeleted(table, rowId), restoreAside(table, attempt)]),
+    ...deletions(table, failed.filter(mayDelete), undefined),
+  ];
+}
+
+/** Deletes some single rows, and all from the row `tail` on. */
+function deletions({ name, chatId }: ChatTable, single: { id: string }[], tail: MessageRow | undefined): Statement[] {
   const where = (condition: string, params: Param[]): Statement =>
     ({ sql: `DELETE FROM ${name} WHERE chat_id = ? AND ${condition}`, params: [chatId, ...params] });
   return [
     ...(single.length > 0 ? [where(`id IN (${single.map(() => "?")})`, single.map((row) => row.id))] : []),
-    ...(tail.length > 0 ? [where("position BETWEEN ? AND ?", [tail[0]!.position, tail.at(-1)!.position])] : []),
+    ...(tail ? [where("position >= ?", [tail.position])] : []),
   ];
 }
 

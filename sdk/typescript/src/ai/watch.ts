@@ -5,6 +5,7 @@ import { warn } from "../warn.js";
 import { ChatFiles, hashesIn, isInaccessible, linkSeconds } from "./files.js";
 import { isEmptyAnswer, messageOf, unsentMessages } from "./messages.js";
 import type { Progress } from "./read.js";
+import { visibleRows } from "./regenerate.js";
 import { withToolResults, type AnswerStatus } from "./state.js";
 import { errorTextOf, inChatOrder, type ChatTable, type MessageRow } from "./table.js";
 import { Watchdog } from "./watchdog.js";
@@ -164,14 +165,15 @@ export class ChatWatcher<M extends UIMessage> {
     const { generation } = table.db;
     if (this.caller?.generation !== generation) this.caller = { generation, id: table.caller() };
     const caller = await this.caller.id;
-    const stored = await this.parse(rows);
+    const visible = await visibleRows(rows);
+    const stored = await this.parse(visible);
     if (version !== this.version) return;
     this.markStored(stored.map((m) => m.id));
     const last = rows.at(-1);
     callSafely(() => this.setMessages((current) => {
       // Unsent results stay only where the route would accept them.
       const merged = stored.map((m, i) =>
-        rows[i] === last && last!.author === caller ? withToolResults(m, current.find(({ id }) => id === m.id)) : m);
+        visible[i] === last && last!.author === caller ? withToolResults(m, current.find(({ id }) => id === m.id)) : m);
       return [...merged.filter((m) => !isEmptyAnswer(m)), ...unsentMessages(current, this.storedIds)];
     }));
     callSafely(() => this.options.onStatus?.(last?.status ?? "done", last?.status === "error" ? errorTextOf(last) : undefined));

@@ -12,6 +12,14 @@ from kalamdb.ai._json import encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
 from kalamdb.ai._reducer import Message, pick
+from kalamdb.ai._regenerate import (
+    delete_aside,
+    ends_with_attempt,
+    restore_aside,
+    set_aside,
+    unwrapped,
+    visible_rows,
+)
 from kalamdb.ai._request import ChatRequest, Refusal, check_new_messages
 from kalamdb.ai._state import NOT_RUN, close_calls, is_empty_answer, with_author, with_tool_results
 from kalamdb.ai._stored import StoredChat, message_of
@@ -33,6 +41,8 @@ class Turn:
     """The history for the model, with references to files."""
     removed_files: list[str]
     """The hashes of the files in the messages that the request has removed."""
+    is_attempt: bool
+    """Whether a regenerate has set messages aside for this answer."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +50,9 @@ class _PlannedRows:
     """A plan for the newest rows of a chat."""
 
     plan: Plan
+    all_rows: list[Row]
     rows: list[Row]
+    """Those of `all_rows` that are visible."""
     stored: list[Message]
     skipped: int
     """The number of earlier rows, which were not read."""
@@ -69,17 +81,20 @@ def _plan_rows(
     chat: StoredChat, request: ChatRequest, max_messages: int | None, skipped: int
 ) -> _PlannedRows | None:
     """Plan a request, reading only the rows that it and the model need."""
-    if (rows := chat.rows(skipped)) is None:
+    if (all_rows := chat.rows(skipped)) is None:
         return None
-    stored = [message_of(row, gone_on=row is not rows[-1]) for row in rows]
+    rows = visible_rows(all_rows)
+    stored = [message_of(row, gone_on=row is not all_rows[-1]) for row in rows]
     # Unless one of the request's messages is among these, the others may be old rather than new.
-    if skipped and {m["id"] for m in request.messages}.isdisjoint(m["id"] for m in stored):
+    has_none = {m["id"] for m in request.messages}.isdisjoint(m["id"] for m in stored)
+    # If the first row is hidden, some skipped ones may be too, and must not count as messages.
+    if skipped and (has_none or rows[0]["id"] != all_rows[0]["id"]):
         return _plan_rows(chat, request, max_messages, 0)
     plan = plan_request(stored, bool(rows) and rows[-1]["status"] == "streaming", request)
     start = window_start(skipped + plan.keep + len(plan.added) + bool(plan.base), max_messages)
     if start < skipped:
         return _plan_rows(chat, request, max_messages, start)
-    return _PlannedRows(plan, rows, stored, skipped, start - skipped)
+    return _PlannedRows(plan, all_rows, rows, stored, skipped, start - skipped)
 
 
 def _try_turn(
@@ -91,8 +106,9 @@ def _try_turn(
     if (planned := _plan_rows(chat, request, options.max_messages, skipped)) is None:
         return None
     plan, rows, author = planned.plan, planned.rows, table.author
-    check_new_messages(plan.added if rows else request.messages, author is not None)
-    if rows and not _may_follow(table, rows[-1], continues=plan.base is not None):
+    last = planned.all_rows[-1] if planned.all_rows else None
+    check_new_messages(plan.added if last else request.messages, author is not None)
+    if last and not _may_follow(table, planned):
         return None
 
     def store_files(message: Message) -> Message:
@@ -105,9 +121,13 @@ def _try_turn(
     if planned.skipped + planned.start > 0:  # some providers refuse to begin with an answer
         messages = messages[next((i for i, m in enumerate(messages) if m["role"] == "user"), 0) :]
 
-    top = rows[-1]["position"] if rows else 0
-    removed_files = hashes_in(planned.stored[plan.keep :])
-    turn = Turn(_new_id(), top + len(added) + 1, base, messages, removed_files)
+    top = last["position"] if last else 0
+    tail, removed = rows[plan.keep :], planned.stored[plan.keep :]
+    visible_ids = {row["id"] for row in rows}
+    hidden = [unwrapped(row) for row in planned.all_rows if row["id"] not in visible_ids]
+    removed_files = hashes_in([*removed, *(message_of(row, gone_on=True) for row in hidden)])
+    is_attempt = not plan.base and not added and not all(map(is_empty_answer, removed))
+    turn = Turn(_new_id(), top + len(added) + 1, base, messages, removed_files, is_attempt)
     new_rows = [row for row in changed if not is_empty_answer(row["message"])] + [
         {"position": top + i, "status": "done", "error": None, "message": message}
         for i, message in enumerate(added, 1)
@@ -116,8 +136,10 @@ def _try_turn(
     answer |= {"base": encode(base, "the answer"), "timeout_ms": round(options.timeout * 1000)}
     table.db.transaction(
         [
-            *_guards(table, rows[-1] if rows else None),
-            *_deletions(table, changed, rows[plan.keep :]),
+            *_guards(table, last),
+            *_settle_attempts(table, rows, hidden, tail[0]["position"] if tail else top),
+            *_deletions(table, changed, [] if is_attempt else tail),
+            *(set_aside(table, tail, removed, turn.position) if is_attempt else []),
             *_insertions(table, [_message_row(row) for row in new_rows]),
             *_insertions(table, [answer]),
         ]
@@ -125,22 +147,27 @@ def _try_turn(
     return turn
 
 
-def _may_follow(table: ChatTable, last: Row, continues: bool) -> bool:
+def _may_follow(table: ChatTable, planned: _PlannedRows) -> bool:
     """Check that a turn may follow the last row. Return False if that row has changed."""
+    last = planned.all_rows[-1]
     own = last.get("author") == table.author
-    if continues and not own:
+    if planned.plan.base and planned.rows[-1].get("author") != table.author:
         actions = "approve a tool, supply its result or continue the answer"
         raise Refusal(403, f"only the member who asked can {actions}")
     if last["status"] != "streaming":
         return True
-    if own:
+    if own and not ends_with_attempt(planned.all_rows):
         table.apply(table.end_turn(last["id"], "stopped"))
         return False
     select = "SELECT id, status, timeout_ms, TIMESTAMPDIFF(SECOND, _updated, NOW()) AS idle"
     current = next(iter(table.query(select, "ORDER BY position DESC LIMIT 1")), {})
     if (current.get("id"), current.get("status")) != (last["id"], "streaming"):
         return False
-    if current["idle"] * 1000 <= (current["timeout_ms"] or 0):
+    is_silent = current["idle"] * 1000 > (current["timeout_ms"] or 0)
+    if own:  # as a stopped answer, the output of a dead writer would replace the old one
+        table.apply(table.end_turn(last["id"], "error" if is_silent else "stopped"))
+        return False
+    if not is_silent:
         raise Refusal(409, "another member's answer is still running; try again when it has ended")
     return True
 
@@ -157,8 +184,8 @@ def _kept_messages(
     changed: list[Row] = []
     for row, stored in zip(planned.rows[: planned.plan.keep], planned.stored, strict=False):
         message = stored
-        if row.get("author") == author:
-            if row is planned.rows[-1]:
+        if row.get("author") == author and "replaced_by" not in row:
+            if row is planned.all_rows[-1]:
                 local = next((m for m in request.messages if m["id"] == stored["id"]), None)
                 message = close_calls(with_tool_results(stored, local), "done", True, NOT_RUN)
             has_changed = row["base"] is not None or message is not stored
@@ -189,10 +216,34 @@ def _guards(table: ChatTable, last: Row | None) -> Iterator[Statement]:
     # turn may already have freed the position that the first one took.
     top = last["position"] if last else 0
     yield f"{insert} SELECT chat_id, id, position {rows} AND position > $2", [table.chat_id, top]
-    if last:  # this inserts a row twice if the last one was deleted
-        twice = "SELECT $1, $2, 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice"
-        sql = f"{insert} {twice} WHERE NOT EXISTS (SELECT 1 {rows} AND id = $2)"
-        yield sql, [table.chat_id, last["id"]]
+    if last:
+        yield _fail_if_deleted(table, last["id"])
+
+
+def _fail_if_deleted(table: ChatTable, row_id: str) -> Statement:
+    """Return a statement that inserts a row twice if the given one was deleted."""
+    twice = "SELECT $1, $2, 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice"
+    gone = f"NOT EXISTS (SELECT 1 FROM {table.name} WHERE chat_id = $1 AND id = $2)"
+    sql = f"INSERT INTO {table.name} (chat_id, id, position) {twice} WHERE {gone}"
+    return sql, [table.chat_id, row_id]
+
+
+def _settle_attempts(
+    table: ChatTable, visible: list[Row], hidden: list[Row], tail_start: int
+) -> Iterator[Statement]:
+    """Delete the rows that regenerates have left hidden, and restore what failed ones set aside."""
+    for attempt in {row["replaced_by"] for row in hidden if "replaced_by" in row}:
+        yield delete_aside(table, attempt)
+    failed = [row for row in hidden if "replaced_by" not in row]
+    deleted = [r for r in failed if r.get("author") == table.author or r["position"] > tail_start]
+    # Only the rows that are set aside tell that an attempt is one, so they stay as long as it does.
+    staying = {row["position"] for row in failed if row not in deleted}
+    kept = {row["replaced_by"]: row["id"] for row in visible if "replaced_by" in row}
+    for attempt, row_id in kept.items():
+        if attempt not in staying:
+            yield _fail_if_deleted(table, row_id)
+            yield restore_aside(table, attempt)
+    yield from _deletions(table, deleted, [])
 
 
 def _deletions(table: ChatTable, single: list[Row], tail: list[Row]) -> Iterator[Statement]:
@@ -200,8 +251,7 @@ def _deletions(table: ChatTable, single: list[Row], tail: list[Row]) -> Iterator
     if single:
         yield f"{delete} AND id IN ($2)", [table.chat_id, [row["id"] for row in single]]
     if tail:
-        positions = tail[0]["position"], tail[-1]["position"]
-        yield f"{delete} AND position BETWEEN $2 AND $3", [table.chat_id, *positions]
+        yield f"{delete} AND position >= $2", [table.chat_id, tail[0]["position"]]
 
 
 def _insertions(table: ChatTable, rows: list[Row]) -> Iterator[Statement]:

@@ -11,6 +11,7 @@ the server would rewrite the row each time.
 """
 
 import asyncio
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -22,6 +23,7 @@ from kalamdb.ai._generator import Call, Generate, Generation
 from kalamdb.ai._json import decode, encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._reducer import Chunk, Reducer, check_chunk
+from kalamdb.ai._regenerate import conclude_attempt
 from kalamdb.ai._state import finished
 from kalamdb.ai._table import ChatTable
 from kalamdb.ai._turn import Turn
@@ -31,6 +33,8 @@ _POLL_EVERY = 0.25  # seconds between checks for a stop, so that the server need
 _MAX_PENDING = 1 << 20  # the unwritten characters above which no more chunks are read
 _HEARTBEATS_PER_TIMEOUT = 6
 _MESSAGE_ID_WAIT = 0.5  # seconds; a transport of release 0.3 reads the answer's id only once
+_CALL = '"toolCallId"'  # occurs in the chunks of a tool call
+_TEXT = re.compile(r'"delta":"[^"]')  # matches a chunk that adds text or reasoning
 
 
 def uncancellable() -> Future[Any]:
@@ -51,6 +55,7 @@ class Writer:
         self._used_ids = {message["id"] for message in turn.messages}
         self._base_json = encode(turn.base, "the answer")
         self._append_failed = False
+        self._awaits_output = turn.is_attempt
 
         self._changed = threading.Condition()  # guards the fields below
         self._reducer = Reducer(decode(self._base_json))
@@ -146,7 +151,7 @@ class Writer:
             if new_id:
                 self._adopt_id(new_id)
             if lines and not self._append_failed:
-                self._update("chunks = CONCAT(chunks, $3)", lines)
+                self._append_lines(lines)
         except Exception as error:
             self._append_failed = True
             self._fail(error)
@@ -157,6 +162,21 @@ class Writer:
         elif stored:
             stored.set_exception(AnswerEnded())
         return bool(lines)
+
+    def _append_lines(self, lines: str) -> None:
+        sql, params = self._table.update(self._turn.row_id, "chunks = CONCAT(chunks, $3)", lines)
+        # Text that arrives after a stop must not replace the old answer. A call is always stored.
+        if not self._awaits_output or _CALL in lines:
+            self._table.apply((sql, params))
+            self._awaits_output = False
+        elif self._table.db.query(f"{sql} AND status = 'streaming'", params).row_count:
+            self._awaits_output = not _TEXT.search(lines)
+        else:
+            self._end("stopped")
+            with self._changed:  # no chunk is accepted from now on
+                has_call = any(_CALL in line for line in self._pending)
+                self._pending = [lines, *self._pending] if has_call else []
+            self._append_failed = not has_call  # the reducer has text that the row must not get
 
     def _adopt_id(self, message_id: str) -> None:
         if message_id in self._used_ids:
@@ -206,9 +226,14 @@ class Writer:
         set_status = table.end_turn(row_id, status, self._error_text)
         # A failed append may still have been applied. Readers then use the chunks.
         if not self._append_failed:
-            message = encode(finished(self._reducer.message(), status), "the answer")
+            message = finished(self._reducer.message(), status)
+            sql, params = table.update(row_id, "message = $3", encode(message, "the answer"))
+            # A later regenerate may have set the message aside already.
+            statements = [(f"{sql} AND message IS NULL", params), set_status]
+            if self._turn.is_attempt:
+                statements += conclude_attempt(table, self._turn.position, message)
             try:
-                table.db.transaction([table.update(row_id, "message = $3", message), set_status])
+                table.db.transaction(statements)
                 return
             except KalamError as error:
                 self._report(error)  # for example a quota, which the status alone does not exceed

@@ -1,0 +1,102 @@
+"""Sets the old messages of a regenerate aside, until its attempt has replaced them or has failed.
+
+Readers derive the outcome from the attempt's row, so it needs no living writer.
+See docs/format/ai-sdk.md.
+"""
+
+import re
+from collections.abc import Iterator
+
+from kalamdb._values import Row
+from kalamdb.ai._json import encode
+from kalamdb.ai._reducer import Message, is_call
+from kalamdb.ai._state import is_empty_answer
+from kalamdb.ai._stored import message_of
+from kalamdb.ai._table import ChatTable, Statement
+
+
+def _prefix(attempt: int) -> str:
+    """Return the text before a message that is set aside. Release 0.5 sees an empty answer."""
+    return f'{{"replacedBy":{attempt},"id":"replaced","role":"assistant","parts":[],"message":'
+
+
+def unwrapped(row: Row) -> Row:
+    """Return a row as it was before it was set aside, with its attempt's position."""
+    match = re.match(r'\{"replacedBy":([0-9]{1,10}),', row["message"] or "")
+    if not match or not row["message"].startswith(prefix := _prefix(int(match[1]))):
+        return row
+    return {**row, "replaced_by": int(match[1]), "message": row["message"][len(prefix) : -1]}
+
+
+def ends_with_attempt(rows: list[Row]) -> bool:
+    """Report whether the last row is the attempt of a regenerate."""
+    return len(rows) > 1 and unwrapped(rows[-2]).get("replaced_by") == rows[-1]["position"]
+
+
+def _has_output(message: Message) -> bool:
+    return any(
+        part["text"] != "" if part["type"] in ("text", "reasoning") else True
+        for part in message["parts"]
+        if part["type"] != "step-start"
+    )
+
+
+def _has_failed(attempt: Row) -> bool:
+    if attempt["status"] == "streaming":
+        return False
+    message = message_of(attempt, gone_on=False)
+    has_call = any(map(is_call, message["parts"]))
+    return not has_call and (attempt["status"] == "error" or not _has_output(message))
+
+
+def visible_rows(stored: list[Row]) -> list[Row]:
+    """Return the rows that make up the chat: of each regenerate, the old rows or the attempt."""
+    rows = [unwrapped(row) for row in stored]
+    attempts = {row.get("replaced_by") for row in rows}
+    failed = {row["position"]: _has_failed(row) for row in rows if row["position"] in attempts}
+    shown = (row for row in rows if not failed.get(row["position"]))
+    return [row for row in shown if failed.get(row.get("replaced_by"), True)]
+
+
+def set_aside(
+    table: ChatTable, rows: list[Row], messages: list[Message], attempt: int
+) -> Iterator[Statement]:
+    """Yield statements that set rows aside, and delete all others from the first of them on."""
+    pairs = list(zip(rows, messages, strict=True))
+    ids = [row["id"] for row, message in pairs if not is_empty_answer(message)]
+    tail, params = "WHERE chat_id = $1 AND position >= $2", [table.chat_id, rows[0]["position"]]
+    yield f"DELETE FROM {table.name} {tail} AND id NOT IN ($3)", [*params, ids]
+    for row, message in pairs:
+        if row["message"] is None:
+            yield table.update(row["id"], "message = $3", encode(message, "a message"))
+    wrap = "message = CONCAT($3, message, '}')"
+    yield f"UPDATE {table.name} SET {wrap} {tail}", [*params, _prefix(attempt)]
+
+
+def _on_aside(table: ChatTable, action: str, attempt: int) -> Statement:
+    """Return a statement for the rows that are set aside, as far as the caller may change them."""
+    sql = f"{action} WHERE chat_id = $1 AND LOCATE($2, message) = 1"
+    if table.group:
+        sql += " AND (author = CURRENT_USER() OR COALESCE(GROUP_ROLE(), 'admin') = 'admin')"
+    return sql, [table.chat_id, _prefix(attempt)]
+
+
+def restore_aside(table: ChatTable, attempt: int) -> Statement:
+    """Return a statement that undoes `set_aside`."""
+    start = len(_prefix(attempt)) + 1
+    inner = f"SUBSTRING(message, {start}, CHAR_LENGTH(message) - {start})"
+    return _on_aside(table, f"UPDATE {table.name} SET message = {inner}", attempt)
+
+
+def delete_aside(table: ChatTable, attempt: int) -> Statement:
+    """Return a statement that deletes the rows which an attempt has replaced."""
+    return _on_aside(table, f"DELETE FROM {table.name}", attempt)
+
+
+def conclude_attempt(table: ChatTable, attempt: int, message: Message) -> Iterator[Statement]:
+    """Yield what follows an attempt's end. It uses the stored status, which a device may set."""
+    if _has_output(message):
+        sql, params = delete_aside(table, attempt)
+        row = f"SELECT 1 FROM {table.name} a WHERE a.chat_id = $1 AND a.position = {attempt}"
+        succeeded = "" if any(map(is_call, message["parts"])) else " AND a.status <> 'error'"
+        yield f"{sql} AND EXISTS ({row}{succeeded})", params

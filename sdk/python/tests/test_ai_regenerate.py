@@ -1,0 +1,203 @@
+"""What a regenerate does to the old messages of a chat, if it succeeds and if it fails."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from chat import (
+    INTERRUPTED,
+    Chat,
+    Script,
+    calls,
+    decided,
+    eventually,
+    question,
+    say,
+    texts,
+    tool_call,
+)
+from harness import PASSWORD, REPOSITORY, Server, unique, until
+from kalamdb import Client
+from kalamdb.ai import Call, Chunk, Generate
+from test_ai_history import paths, photo
+
+OLD: list[Chunk] = [{"type": "start", "messageId": "old"}, *say("old")]
+FAILURE: Chunk = {"type": "error", "errorText": "overloaded"}
+REGENERATE = {"trigger": "regenerate-message", "messageId": "old"}
+
+
+@pytest.fixture
+def kind() -> str:
+    return "async"
+
+
+@pytest.fixture
+async def answered(chat: Chat) -> Chat:
+    """A chat with the messages "q" and "old"."""
+    await chat.turn(OLD, question("q"))
+    return chat
+
+
+async def regenerate(chat: Chat, reply: list[Chunk] | Generate) -> int:
+    return await chat.turn(reply, question("q"), **REGENERATE)
+
+
+async def assert_kept(chat: Chat) -> None:
+    """Check that the model gets the old answer, and that the next turn leaves no hidden row."""
+    await chat.turn(say("next"), question("more"))
+    assert texts(chat.history) == ["q", "old", "more"]
+    assert texts(chat.messages()) == ["q", "old", "more", "next"]
+
+
+async def test_success_deletes_the_old_answer(answered: Chat) -> None:
+    await regenerate(answered, say("new"))
+    assert (texts(answered.history), texts(answered.messages())) == (["q"], ["q", "new"])
+
+
+async def test_an_error_keeps_the_old_answer(answered: Chat) -> None:
+    await regenerate(answered, [FAILURE])
+    await regenerate(answered, [*say("cut"), FAILURE])
+    assert answered.rows()[-1]["error"] == "overloaded"
+    await assert_kept(answered)
+
+
+async def test_an_exception_keeps_the_old_answer(answered: Chat) -> None:
+    def fails(call: Call) -> Iterator[Chunk]:
+        yield from say("cut")
+        raise OSError("no key")
+
+    await regenerate(answered, fails)
+    assert str(answered.errors.pop()) == "no key"
+    await assert_kept(answered)
+
+
+@pytest.mark.parametrize("late", [[], say("late")])
+async def test_a_stop_before_any_output_keeps_the_old_answer(
+    answered: Chat, late: list[Chunk]
+) -> None:
+    def generate(call: Call) -> Iterator[Chunk]:
+        yield from say("")
+        until(lambda: "text-delta" in answered.rows()[-1]["chunks"], "the empty text is stored")
+        answered.stop()
+        yield from late
+
+    await regenerate(answered, generate)
+    await assert_kept(answered)
+
+
+async def test_a_stop_after_some_output_replaces_the_old_answer(answered: Chat) -> None:
+    answer = await answered.post(Script(*say("half")), question("q"), **REGENERATE)
+    await answered.shows("half")
+    answered.stop()
+    await answered.wait(answer)
+    assert texts(answered.messages()) == ["q", "half"]
+
+
+HANGING = """
+import json, sys, threading, kalamdb, kalamdb.ai
+url, password, user, body, chunks = sys.argv[1:]
+def generate(call):
+    yield from json.loads(chunks)
+    threading.Event().wait()
+db = kalamdb.Client(url, user="root", password=password).as_user(user)
+kalamdb.ai.stream_answer(db, body, generate, timeout=1).wait()
+"""
+
+
+async def kill_writer(chat: Chat, server: Server, chunks: list[Chunk]) -> None:
+    """Regenerate in a process that is killed after these chunks, and wait for its timeout."""
+    body = json.dumps({"id": "c", "messages": [question("q")], **REGENERATE})
+    user = str(chat.page._transport.acting_user)
+    command = [sys.executable, "-c", HANGING, server.url, PASSWORD, user, body, json.dumps(chunks)]
+    with subprocess.Popen(command, cwd=REPOSITORY / "sdk/python/src") as process:
+        try:
+            await chat.shows(chunks[-1].get("delta") or "toolCallId")
+        finally:
+            process.kill()
+    idle = "TIMESTAMPDIFF(SECOND, _updated, NOW()) > 1"
+    silent = f"SELECT id FROM ai.messages WHERE status = 'streaming' AND {idle}"
+    await eventually(lambda: chat.page.query(silent).rows, "the timeout has passed")
+
+
+async def test_a_killed_writer_keeps_the_old_answer(answered: Chat, server: Server) -> None:
+    await kill_writer(answered, server, say("cut"))
+    await assert_kept(answered)
+
+
+async def test_an_attempt_with_a_tool_call_is_not_forgotten(answered: Chat) -> None:
+    await regenerate(answered, [*tool_call("1"), FAILURE])
+    assert texts(answered.messages()) == ["q", ""]
+    await answered.turn([], question("more"))
+    assert calls(answered.history[1])[0]["errorText"] == INTERRUPTED
+
+
+async def test_hidden_rows_do_not_count_for_max_messages(answered: Chat, server: Server) -> None:
+    for name in "abcd":
+        await answered.turn(say(name), question(name))
+    await kill_writer(answered, server, [{"type": "start", "messageId": "new"}, *tool_call("1")])
+    answered.options["max_messages"] = 4
+    await answered.turn([], {**question("new"), "role": "assistant"}, question("more"))
+    assert [message["id"] for message in answered.history] == ["q", "new", "more"]
+    assert len(answered.rows()) == 4
+
+
+async def test_later_messages_and_their_files_stay_until_success(answered: Chat) -> None:
+    await answered.turn(say("nïce 🏖"), photo("p"), fileReferences=True)
+    before = [row["message"] for row in answered.rows()]
+    await regenerate(answered, [FAILURE])
+    await answered.turn([], question("more"))
+    assert [row["message"] for row in answered.rows()[:4]] == before
+    assert answered.history[2] == photo("p")
+    await regenerate(answered, say("new"))
+    assert (texts(answered.messages()), paths(answered)) == (["q", "new"], [])
+
+
+@pytest.mark.parametrize("approved_before", [True, False])
+async def test_an_approval_of_the_old_answer_is_refused(chat: Chat, approved_before: bool) -> None:
+    await chat.turn([*OLD, *tool_call("1", approval=True)], question("q"))
+    approval = decided(chat.last(), True)
+    running = [await chat.post(Script({"type": "start"}), approval)] if approved_before else []
+    await regenerate(chat, [FAILURE])
+    assert await chat.turn([], approval) == 409
+    for answer in running:
+        await chat.wait(answer)
+    await chat.turn([], question("more"))
+    assert ("interrupted" if approved_before else "not run") in calls(chat.history[1])[0][
+        "errorText"
+    ]
+
+
+@pytest.mark.usefixtures("chat_account")
+async def test_a_group_keeps_its_rights_and_authors(root: Client) -> None:
+    group = unique("group")
+    root.query(f"CREATE GROUP '{group}'")
+
+    def join(role: str) -> Chat:
+        user = unique("user")
+        root.query(f"CREATE USER '{user}' WITH API KEY ROLE user")
+        root.query(f"ALTER GROUP '{group}' ADD MEMBER '{user}' ROLE {role}")
+        db = root.as_user(user).in_group(group)
+        return Chat(db, db, "ai.group_messages")
+
+    alice, bob, adam = join("writer"), join("writer"), join("admin")
+    await alice.turn(OLD, question("q"))
+    statuses = [await regenerate(member, [*say("cut"), FAILURE]) for member in (bob, adam, bob)]
+    assert statuses == [403, 200, 403]
+    await bob.turn(say("next"), question("more"))
+    assert texts(bob.history) == ["q", "old", "more"]
+    await adam.turn([], question("last"))
+    assert texts(adam.messages()) == ["q", "old", "more", "next", "last", ""]
+    assert adam.rows()[1]["author"] == alice.page._transport.acting_user
+    assert alice.errors + bob.errors + adam.errors == []
+
+
+async def test_release_0_5_sees_an_empty_answer_in_the_same_columns(answered: Chat) -> None:
+    before = answered.rows()[1]
+    await regenerate(answered, [FAILURE])
+    _, aside, attempt = answered.rows()
+    empty = '"id":"replaced","role":"assistant","parts":[]'
+    wrapped = f'{{"replacedBy":{attempt["position"]},{empty},"message":{before["message"]}}}'
+    assert aside == {**before, "message": wrapped}

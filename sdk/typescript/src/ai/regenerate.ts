@@ -1,0 +1,106 @@
+// A regenerate sets the old messages aside in their rows, until its attempt has replaced them or
+// has failed. Readers derive the outcome from the attempt's row, so it needs no living writer.
+// See docs/format/ai-sdk.md.
+import { isToolUIPart, type UIMessage } from "ai";
+import type { Statement } from "../requests.js";
+import { isEmptyAnswer, messageOf } from "./messages.js";
+import { inChatOrder, type ChatTable, type LastRow, type MessageRow } from "./table.js";
+
+/** The text before a message that is set aside. To a reader of release 0.5, the whole is an empty answer. */
+const prefixOf = (attempt: number): string => `{"replacedBy":${attempt},"id":"replaced","role":"assistant","parts":[],"message":`;
+
+/** Returns the position of the attempt for which a row is set aside. */
+function attemptOf({ message }: MessageRow): number | undefined {
+  const attempt = Number(/^\{"replacedBy":(\d+),/.exec(message ?? "")?.[1]);
+  return message?.startsWith(prefixOf(attempt)) ? attempt : undefined;
+}
+
+/** Returns a row as it was before it was set aside. */
+export function unwrapped(row: MessageRow): MessageRow {
+  const replacedBy = attemptOf(row);
+  return replacedBy === undefined ? row : { ...row, replacedBy, message: row.message!.slice(prefixOf(replacedBy).length, -1) };
+}
+
+/** Reports whether the last row is the attempt of a regenerate. */
+export function endsWithAttempt(rows: MessageRow[]): boolean {
+  return rows.length > 1 && attemptOf(rows.at(-2)!) === rows.at(-1)!.position;
+}
+
+/** Reports whether a row has not changed for its whole timeout, by the server's clock. */
+export function isSilent(row: LastRow): boolean {
+  return row.status === "streaming" && row.idle_seconds * 1000 > (row.timeout_ms ?? 0);
+}
+
+function hasOutput({ parts }: UIMessage): boolean {
+  return parts.some((part) => part.type === "text" || part.type === "reasoning" ? part.text !== "" : part.type !== "step-start");
+}
+
+async function hasFailed(attempt: MessageRow): Promise<boolean> {
+  if (attempt.status === "streaming") return false;
+  const message = await messageOf(attempt);
+  return !message.parts.some(isToolUIPart) && (attempt.status === "error" || !hasOutput(message));
+}
+
+/** Returns the rows that make up the chat. Of each regenerate, these are either the old rows or the attempt. */
+export async function visibleRows(stored: MessageRow[]): Promise<MessageRow[]> {
+  const rows = stored.map(unwrapped);
+  const attempts = new Set(rows.map((row) => row.replacedBy));
+  const hasFailedAt = new Map<number | undefined, boolean>();
+  for (const row of rows) if (attempts.has(row.position)) hasFailedAt.set(row.position, await hasFailed(row));
+  return rows.filter((row) => hasFailedAt.get(row.position) !== true && hasFailedAt.get(row.replacedBy) !== false);
+}
+
+/** Returns the rows for a reader that can't wait for a timeout. An attempt whose writer is silent counts as failed. */
+export async function withoutSilentAttempt(table: ChatTable, rows: MessageRow[]): Promise<MessageRow[]> {
+  const last = rows.at(-1);
+  if (last?.status !== "streaming" || !endsWithAttempt(rows)) return rows;
+  const current = await table.lastRow();
+  return current?.id === last.id && isSilent(current) ? [...rows.slice(0, -1), { ...last, status: "error" }] : rows;
+}
+
+/** Returns the chat's last row if it is a failed attempt. */
+export async function failedAttempt(table: ChatTable): Promise<MessageRow | undefined> {
+  const rows = await withoutSilentAttempt(table, inChatOrder((await table.query(`${table.select} ORDER BY position DESC LIMIT 2`)).rows));
+  return endsWithAttempt(rows) && await hasFailed(rows[1]!) ? rows[1] : undefined;
+}
+
+/** Returns statements that set rows aside for an attempt, and delete all others from the first of them on. */
+export function setAside({ name, chatId }: ChatTable, rows: MessageRow[], messages: UIMessage[], attempt: number): Statement[] {
+  const ids = rows.filter((_, i) => !isEmptyAnswer(messages[i]!)).map((row) => row.id);
+  return [
+    { sql: `DELETE FROM ${name} WHERE chat_id = $1 AND position >= $2 AND id NOT IN ($3)`, params: [chatId, rows[0]!.position, ids] },
+    ...rows.flatMap((row, i) => row.message !== null ? [] :
+      [{ sql: `UPDATE ${name} SET message = $3 WHERE chat_id = $1 AND id = $2`, params: [chatId, row.id, JSON.stringify(messages[i])] }]),
+    { sql: `UPDATE ${name} SET message = CONCAT($3, message, '}') WHERE chat_id = $1 AND position >= $2`,
+      params: [chatId, rows[0]!.position, prefixOf(attempt)] },
+  ];
+}
+
+/** Returns the condition for the rows that have the prefix `$2`, and that the caller may change. */
+function asideCondition({ options }: ChatTable): string {
+  return "chat_id = $1 AND LOCATE($2, message) = 1" +
+    (options.group ? " AND (author = CURRENT_USER() OR COALESCE(GROUP_ROLE(), 'admin') = 'admin')" : "");
+}
+
+/** Returns a statement that undoes {@link setAside}. */
+export function restoreAside(table: ChatTable, attempt: number): Statement {
+  const { length } = prefixOf(attempt);
+  return {
+    sql: `UPDATE ${table.name} SET message = SUBSTRING(message, ${length + 1}, CHAR_LENGTH(message) - ${length + 1}) WHERE ${asideCondition(table)}`,
+    params: [table.chatId, prefixOf(attempt)],
+  };
+}
+
+/** Returns a statement that deletes the rows which an attempt has replaced. */
+export function deleteAside(table: ChatTable, attempt: number): Statement {
+  return { sql: `DELETE FROM ${table.name} WHERE ${asideCondition(table)}`, params: [table.chatId, prefixOf(attempt)] };
+}
+
+/** Returns the statements that follow the end of an attempt. They use the stored status, which a device may have set. */
+export function concludeAttempt(table: ChatTable, attempt: number, message: UIMessage): Statement[] {
+  if (!hasOutput(message)) return [];
+  const deletion = deleteAside(table, attempt);
+  const succeeded = message.parts.some(isToolUIPart) ? "" : " AND a.status <> 'error'";
+  return [{ ...deletion,
+    sql: `${deletion.sql} AND EXISTS (SELECT 1 FROM ${table.name} a WHERE a.chat_id = $1 AND a.position = ${attempt}${succeeded})` }];
+}
