@@ -134,6 +134,14 @@ async def test_an_attempt_with_a_tool_call_is_not_forgotten(answered: Chat) -> N
     assert calls(answered.history[1])[0]["errorText"] == INTERRUPTED
 
 
+async def test_a_page_that_shows_the_failed_attempt_can_try_again(answered: Chat) -> None:
+    await answered.turn(say("next"), question("more"))
+    assert await answered.turn([], question("q"), trigger="regenerate-message") == 409
+    await regenerate(answered, [*say("cut"), FAILURE])
+    assert await answered.turn(say("new"), question("q"), trigger="regenerate-message") == 200
+    assert texts(answered.messages()) == ["q", "new"]
+
+
 async def test_hidden_rows_do_not_count_for_max_messages(answered: Chat, server: Server) -> None:
     for name in "abcd":
         await answered.turn(say(name), question(name))

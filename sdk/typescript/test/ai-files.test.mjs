@@ -27,7 +27,8 @@ function filesApp(t, server, more) {
 function later(t) {
   const now = Date.now;
   return { routeClient: { fetch(url, init) {
-    return fetch(url, typeof init.body === "string" ? { ...init, body: init.body.replace("INTERVAL 600", "INTERVAL 0") } : init);
+    // NOW() has whole seconds, so with 0 a file from this second would be too new.
+    return fetch(url, typeof init.body === "string" ? { ...init, body: init.body.replace("INTERVAL 600", "INTERVAL -1") } : init);
   } }, passTime() {
     const offset = Date.now() - now() + 601_000;
     Date.now = () => now() + offset;

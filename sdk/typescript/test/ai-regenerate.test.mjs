@@ -165,6 +165,27 @@ test("a regenerate in an AI SDK chat", async (t) => {
     assert.deepEqual([texts(await a.messages()), await fileCount()], [["q", "new"], 0]);
   });
 
+  await t.test("has an open page delete the files of the old messages", async (t) => {
+    const a = await answered(t);
+    await a.turn({ ...request({ id: "p", role: "user", parts: [photo("beach")] }), fileReferences: true }, [...say("nice"), finish]);
+    const tab = a.device({ watch: true });
+    await tab.shows("q", "old", "", "nice");
+    void a.turn(regenerate(), say("new"));
+    await tab.shows("q", "new");
+    await a.killRoute();
+    await a.db.query(`DELETE FROM ai.messages WHERE message LIKE '{"replacedBy"%'`);
+    await until(async () => (await a.db.query("SELECT name FROM ai.user_files")).rowCount === 0, "no file");
+  });
+
+  await t.test("can be tried again on a page that still shows the failed attempt", async (t) => {
+    const a = await answered(t);
+    await a.turn(request(question("more")), [...say("next"), finish]);
+    assert.equal(await a.turn(regenerate("unknown"), [finish]), 409);
+    await a.turn(regenerate(), [{ type: "start", messageId: "cut" }, ...say("cut"), failure]);
+    assert.equal(await a.turn(regenerate("cut"), [...say("new"), finish]), 200);
+    assert.deepEqual(texts(await a.messages()), ["q", "new"]);
+  });
+
   await t.test("leaves no hidden row in the count for maxMessages", async (t) => {
     const a = chunksApp(t, server, { options: { maxMessages: 4 } });
     await insertMessages(a.db, [question("q"), answer("old"), ...[1, 2, 3, 4].flatMap((i) => [question(`q${i}`), answer(`a${i}`)])]);

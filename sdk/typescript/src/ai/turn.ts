@@ -88,7 +88,10 @@ async function planRows(
   // If the first row is hidden, some skipped ones may be too, and must not count as messages.
   const needsAll = !stored.some((m) => ids.has(m.id)) || rows[0]?.id !== allRows[0]?.id;
   if (skipped > 0 && needsAll) return planRows(chat, request, maxMessages, 0);
-  const plan = planRequest(stored, rows.at(-1)?.status === "streaming", request);
+  // A page that still shows a failed attempt can't name the message that it wants to replace.
+  const aside = rows.findIndex((row) => row.replacedBy === allRows.at(-1)!.position);
+  const isRetry = request.trigger === "regenerate-message" && stored[aside - 1]?.id === request.messages.at(-1)!.id;
+  const plan = planRequest(stored, rows.at(-1)?.status === "streaming", isRetry ? { ...request, messageId: stored[aside]!.id } : request);
   const start = windowStart(skipped + plan.keep + plan.added.length + (plan.base ? 1 : 0), maxMessages);
   return start < skipped ? planRows(chat, request, maxMessages, start) : { plan, skipped, allRows, rows, stored, start: start - skipped };
 }

@@ -5,7 +5,7 @@ import { warn } from "../warn.js";
 import { ChatFiles, hashesIn, isInaccessible, linkSeconds } from "./files.js";
 import { isEmptyAnswer, messageOf, unsentMessages } from "./messages.js";
 import type { Progress } from "./read.js";
-import { visibleRows } from "./regenerate.js";
+import { unwrapped, visibleRows } from "./regenerate.js";
 import { withToolResults, type AnswerStatus } from "./state.js";
 import { errorTextOf, inChatOrder, type ChatTable, type MessageRow } from "./table.js";
 import { Watchdog } from "./watchdog.js";
@@ -166,9 +166,11 @@ export class ChatWatcher<M extends UIMessage> {
     if (this.caller?.generation !== generation) this.caller = { generation, id: table.caller() };
     const caller = await this.caller.id;
     const visible = await visibleRows(rows);
-    const stored = await this.parse(visible);
+    // Hidden messages are parsed too, because their files go only when their rows do.
+    const all = await this.parse(rows.map(unwrapped));
     if (version !== this.version) return;
-    this.markStored(stored.map((m) => m.id));
+    this.markStored(all.map((m) => m.id));
+    const stored = visible.map(({ id }) => this.parsed.get(id)!.message);
     const last = rows.at(-1);
     callSafely(() => this.setMessages((current) => {
       // Unsent results stay only where the route would accept them.

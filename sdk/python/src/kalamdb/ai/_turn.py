@@ -90,6 +90,11 @@ def _plan_rows(
     # If the first row is hidden, some skipped ones may be too, and must not count as messages.
     if skipped and (has_none or rows[0]["id"] != all_rows[0]["id"]):
         return _plan_rows(chat, request, max_messages, 0)
+    # A page that still shows a failed attempt can't name the message that it wants to replace.
+    aside = [i for i, row in enumerate(rows) if row.get("replaced_by") == all_rows[-1]["position"]]
+    question = stored[aside[0] - 1]["id"] if aside and aside[0] > 0 else None
+    if request.regenerate and question == request.messages[-1]["id"]:
+        request = replace(request, message_id=stored[aside[0]]["id"])
     plan = plan_request(stored, bool(rows) and rows[-1]["status"] == "streaming", request)
     start = window_start(skipped + plan.keep + len(plan.added) + bool(plan.base), max_messages)
     if start < skipped:
