@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -41,7 +42,7 @@ var generateColumns = []string{
 
 // partsColumns are those of a step with PARTS.
 var partsColumns = slices.Concat(generateColumns,
-	[]string{"error_reason", "omitted_turns", "omitted_files", "replaced"})
+	[]string{"error_reason", "omitted_turns", "omitted_files", "replaced", "answered"})
 
 func resultColumns(step *ast.FlowGenerate) []string {
 	if step.Parts != "" {
@@ -63,6 +64,7 @@ type generation struct {
 	calling    bool
 	mustAnswer bool // see askForSchema
 	replaced   bool // see reopenRow
+	answered   bool // the last message has a text besides commentary
 
 	// These describe the latest request.
 	omittedFiles int
@@ -146,7 +148,8 @@ func (g *generation) output(finish modelapi.FinishReason, failure error) record 
 		value.NewBigInt(g.OutputTokens), value.NewBigInt(g.ToolCalls), value.NewText(g.Text),
 		value.NullValue, value.NullValue, result.TextOrNull(g.ToolLabel), value.NewBigInt(g.CachedTokens),
 		result.TextOrNull(string(detail.ReasonOf(failure))), value.NewBigInt(int64(g.OmittedTurns)),
-		value.NewBigInt(int64(g.omittedFiles)), value.NewBool(g.replaced)}
+		value.NewBigInt(int64(g.omittedFiles)), value.NewBool(g.replaced),
+		value.NewBool(g.answered && finish == modelapi.FinishStop)}
 	if failure != nil {
 		values[5] = value.NewText(string(codeOfFailure(failure)))
 		values[6] = value.NewText(fault.Excerpt(failure.Error(), maxErrorBytes))
@@ -180,6 +183,7 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 			return "", err
 		}
 		if g.isLast(answer) {
+			g.answered = strings.TrimSpace(answer.WithoutCommentary().Text) != ""
 			return answer.Finish, g.writeParts(ctx, answer.WithoutCalls())
 		}
 		g.History = append(g.History, chat.WithUniqueCallIDs(g.Turn(), answer.Message))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -29,31 +30,44 @@ const (
 	omittedFileNote = "(This message had an attachment that is not available.)"
 )
 
+var errNoRoomForFile = errors.New("newer files leave no room for this one")
+
 // withFiles returns the messages with their files, and opens an account for their memory. A file
 // that can't be sent is an error in the current question, and becomes a note in an earlier one.
 func (g *generation) withFiles(ctx context.Context, api modelapi.API, account *memory.Account) (
 	[]modelapi.Message, error,
 ) {
 	account.Open(g.stream.Wiring.Memory, memory.PayerOf(g.run.AskerID(), ident.RoleUser, ""))
-	messages, newestFirst := slices.Clone(g.History), slices.Sorted(maps.Keys(g.Files))
-	slices.Reverse(newestFirst)
-	g.omittedFiles, g.sentOldFiles = 0, false
-	for n, at := range newestFirst {
-		m, old := &messages[at], at != chat.LastTurn(messages[:g.TurnStart])
-		if !old || !g.NoOldFiles && n < maxFiles {
-			file, err := g.readFile(ctx, api, g.Files[at], account)
-			switch {
-			case err == nil:
-				m.Files, g.sentOldFiles = []modelapi.File{file}, old
-				continue
-			case ctx.Err() != nil || !isRefusal(err) && !fault.Is(err, fault.Corruption):
-				return nil, err
-			case !old:
-				return nil, flowrun.Permanent(err)
-			}
+	messages, oldestFirst := slices.Clone(g.History), slices.Sorted(maps.Keys(g.Files))
+	question := chat.LastTurn(messages[:g.TurnStart])
+	tooOld := max(0, len(oldestFirst)-maxFiles) // how many files are over the limits
+	for n := len(oldestFirst) - 1; n >= tooOld; n-- {
+		at := oldestFirst[n]
+		if at != question && g.NoOldFiles {
+			break
 		}
-		m.Text = strings.TrimSpace(m.Text + chat.TextSeparator + omittedFileNote)
-		g.omittedFiles++
+		switch file, err := g.readFile(ctx, api, g.Files[at], account); {
+		case err == nil:
+			messages[at].Files = []modelapi.File{file}
+		case errors.Is(err, errNoRoomForFile):
+			tooOld = n + 1
+		case ctx.Err() != nil || !isRefusal(err) && !fault.Is(err, fault.Corruption):
+			return nil, err
+		case at == question:
+			return nil, flowrun.Permanent(err)
+		}
+	}
+	// They are left out in steps, so that most requests begin like the one before.
+	step := chat.StepUpTo((len(oldestFirst)-tooOld)/2 + 1)
+	tooOld += (step - tooOld%step) % step
+	g.omittedFiles, g.sentOldFiles = 0, false
+	for n, at := range oldestFirst {
+		if m := &messages[at]; m.Files == nil || n < tooOld {
+			m.Files, m.Text = nil, strings.TrimSpace(m.Text+chat.TextSeparator+omittedFileNote)
+			g.omittedFiles++
+		} else if at != question {
+			g.sentOldFiles = true
+		}
 	}
 	return messages, nil
 }
@@ -75,14 +89,17 @@ func (g *generation) readFile(ctx context.Context, api modelapi.API, id string,
 		return file, err
 	}
 	// Half of the user's memory stays free, for the writes of the answer among other things.
-	room := min(modelapi.MaxFileBytes, account.Limit()/2/fileCopies) - account.Used()/fileCopies
+	limit := min(modelapi.MaxFileBytes, account.Limit()/2/fileCopies)
 	switch {
 	case !api.Takes(found.Type):
 		return file, detail.WithReason(fault.New(fault.InvalidParameter, "model %s can't read a file "+
-			"of the type %.60q; attach another kind of file", g.Model, found.Type), detail.ModelFile)
-	case found.Size > room:
+			"of the type %.60q; attach another kind of file, or upload a text as text/plain",
+			g.Model, found.Type), detail.ModelFile)
+	case found.Size > limit:
 		return file, detail.WithReason(fault.New(fault.PayloadTooLarge, "the file has %d bytes, over "+
-			"the limit of %d for a model; attach a smaller one", found.Size, room), detail.ModelFile)
+			"the limit of %d for a model; attach a smaller one", found.Size, limit), detail.ModelFile)
+	case found.Size > limit-account.Used()/fileCopies:
+		return file, errNoRoomForFile
 	}
 	if err := account.Grow(found.Size * fileCopies); err != nil {
 		return file, err
@@ -98,7 +115,7 @@ func checkContent(api modelapi.API, f modelapi.File) error {
 	const pdfHeaderWithin = 1024
 	want, ok := "text in UTF-8", false
 	switch found := http.DetectContentType(f.Data); {
-	case strings.HasPrefix(f.MediaType, "text/"):
+	case modelapi.IsText(f.MediaType):
 		ok = utf8.Valid(f.Data)
 	case strings.HasPrefix(f.MediaType, "image/"):
 		want, ok = "a PNG or JPEG image", strings.HasPrefix(found, "image/") && api.Takes(found)

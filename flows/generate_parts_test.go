@@ -296,16 +296,62 @@ func TestParts_areOptIn(t *testing.T) {
 	a.answers(alice, 3, "|error 0 0 0 INVALID_PARAMETER")
 }
 
+func (c turnChat) upload(who engine.Identity, path, mediaType, data string) string {
+	sent := files.Sent{Ref: files.Ref{Namespace: "shop", Path: path}, Type: mediaType}
+	if _, err := c.Files().Put(c.t.Context(), who, sent, -1, strings.NewReader(data)); err != nil {
+		c.t.Fatal(err)
+	}
+	return c.text(who, "SELECT id FROM shop.user_files WHERE path = '"+path+"'")
+}
+
+func TestParts_leaveOutOldFilesInSteps(t *testing.T) {
+	t.Parallel()
+	c := openTurnChat(t, nil)
+	small := c.upload(c.alice, "a.json", "application/json", `{"a": 1}`)
+	for id := 1; id <= 29; id++ {
+		c.ask(id, "and this?", small)
+		c.has(id, "outcome", fmt.Sprint("stop 0 ", (max(0, id-20)+7)/8*8))
+	}
+	c.run(c.alice, "DELETE FROM shop.turns")
+	large := c.upload(c.alice, "a.png", "image/png", modeltest.PNG+strings.Repeat(" ", modelapi.MaxFileBytes*2/5))
+	for i, omitted := range []int{0, 0, 2, 2} {
+		c.ask(30+i, "and this?", large)
+		c.has(30+i, "outcome", fmt.Sprint("stop 0 ", omitted))
+	}
+}
+
+func TestParts_emptyQuestionRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	c := openTurnChat(t, nil)
+	c.ask(1, "one", "")
+	c.has(1, "outcome", "stop 0 0")
+	for i, question := range []string{"", "  "} {
+		c.ask(2+i, question, "")
+		c.has(2+i, "outcome", "error 0 0 INVALID_PARAMETER")
+	}
+	c.ask(4, "four", "")
+	if c.has(4, "outcome", "stop 0 0"); len(c.provider.Requests()) != 2 {
+		t.Errorf("the model got %d requests, want 2", len(c.provider.Requests()))
+	}
+}
+
+func TestParts_answered(t *testing.T) {
+	t.Parallel()
+	c := openTurnChat(t, nil)
+	c.useAPI(modelapi.OpenAIResponses)
+	c.define("STEP a" + generateTurn + "UPDATE turns SET asked = JSON_ARRAY(STEP.a.answered) WHERE id = NEW.id;")
+	c.provider.Script(modeltest.Reply{Commentary: "Let me see.", Text: []string{"Yes."}}, modeltest.Reply{Commentary: "Let me see."},
+		modeltest.Reply{Text: []string{"Wait."}, ToolCalls: notes("a")}, modeltest.Reply{Reasoning: "Hmm."})
+	for id, want := range []string{"[true]", "[false]", "[false]"} {
+		c.ask(id+1, "why?", "")
+		c.has(id+1, "outcome, asked", "stop 0 0|"+want)
+	}
+}
+
 func TestParts_files(t *testing.T) {
 	t.Parallel()
 	c := openTurnChat(t, nil)
-	upload := func(who engine.Identity, path, mediaType, data string) string {
-		sent := files.Sent{Ref: files.Ref{Namespace: "shop", Path: path}, Type: mediaType}
-		if _, err := c.Files().Put(t.Context(), who, sent, -1, strings.NewReader(data)); err != nil {
-			t.Fatal(err)
-		}
-		return c.text(who, "SELECT id FROM shop.user_files WHERE path = '"+path+"'")
-	}
+	upload := c.upload
 	const encoded = "iVBORw0KGg"
 	image := upload(c.alice, "a.png", "image/png", modeltest.PNG)
 	reply, resume := stalled(t, says("A ", "cat."))

@@ -66,7 +66,7 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 			return answer, err
 		}
 	}
-	answer, unanswered, err := g.streamAnswer(ctx, prompt, model.Generate)
+	answer, unanswered, err := g.streamAnswer(ctx, modelapi.API(model.API), prompt, model.Generate)
 	t.mu.Lock()
 	r.callPaid = unanswered
 	t.mu.Unlock()
@@ -78,20 +78,21 @@ func (g *generation) ask(ctx context.Context) (answer modelapi.Answer, err error
 
 // streamAnswer makes one request, and adds its text and usage to the conversation. unanswered
 // reports whether the request has failed before the model began to work on it.
-func (g *generation) streamAnswer(ctx context.Context, prompt modelapi.Prompt,
+func (g *generation) streamAnswer(ctx context.Context, api modelapi.API, prompt modelapi.Prompt,
 	generate func(context.Context, modelapi.Prompt, func(modelapi.Delta) error) (
 		modelapi.Answer, error),
 ) (answer modelapi.Answer, unanswered bool, err error) {
 	text, reasoning := textstream.NewBuffer(g.Text), g.newReasoningWriter()
 	g.row.beforeAppend = reasoning.write
 	ownTimeout := g.run.of.hasOwnTimeout()
+	mayHoldCall := api.SendsCallsWhole() && len(prompt.Tools) > 0 && !prompt.NoToolCalls
 	err = g.row.copyWhile(ctx, text, func(ctx context.Context) (err error) {
 		ctx, silence, stop := textstream.WatchSilence(ctx, g.run.of.Timeout)
 		defer stop()
 		began := false // the text of this message
 		await := func(thinking bool) {
 			// Many APIs send nothing at all while the model thinks.
-			if silence.Restart(); thinking || !began && !ownTimeout {
+			if silence.Restart(); thinking || (!began || mayHoldCall) && !ownTimeout {
 				silence.Extend(thinkingTimeout)
 			}
 		}

@@ -58,10 +58,13 @@ func TestGenerate_waitsForAThinkingModel(t *testing.T) {
 	t.Parallel()
 	a, alice, bob := openAssistant(t, 0, nil), user("alice"), user("bob")
 	a.run(root, answerFlow(theQuestion+intoAnswer+" ON ERROR CONTINUE")+"; ALTER FLOW shop.answer SET (timeout = '2s', retries = 1)")
-	for id, api := range []modelapi.API{modelapi.Anthropic, modelapi.OpenAIResponses} {
+	for id, api := range []modelapi.API{modelapi.Anthropic, modelapi.OpenAIResponses, modelapi.OpenAIResponses} {
 		a.useAPI(api)
 		before := len(a.provider.Requests())
 		slow, resume := thinking(t, modeltest.Reply{Reasoning: "Hmm.", Text: []string{"Because."}})
+		if id == 2 { // it is silent after a commentary
+			slow = modeltest.Reply{Commentary: "Because.", Think: slow.Think}
+		}
 		stuck, _ := stalled(t, says("Half", "!"))
 		a.provider.Script(slow, stuck, says("Again."))
 		a.run(alice, askSQL(id))

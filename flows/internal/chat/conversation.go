@@ -134,7 +134,7 @@ func (c *Conversation) Shorten() bool {
 	if earlier > manyTurns {
 		omit = earlier - earlier/4
 	}
-	omit -= omit % stepUpTo((earlier-omit)/2)
+	omit -= omit % StepUpTo((earlier-omit)/2)
 	var kept []modelapi.Message
 	files := make(map[int]string)
 	for i, m := range c.History {

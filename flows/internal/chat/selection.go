@@ -28,6 +28,9 @@ type Selection struct {
 	answer   *selectedRow
 	omitted  int  // turns
 	skipping bool // the latest turn is among them
+	// asked is set if a row of the user since the assistant's last has content. blank is set if the
+	// latest question has none, so that the one before it would be answered again.
+	asked, blank bool
 }
 
 type selectedRow struct {
@@ -40,6 +43,13 @@ type selectedRow struct {
 // Add adds the next row.
 func (s *Selection) Add(row flowrun.Record) error {
 	r, err := s.convert(row)
+	switch r.role {
+	case modelapi.RoleUser:
+		s.asked = s.asked || r.messages != nil
+		s.blank = !s.asked
+	case modelapi.RoleAssistant:
+		s.asked = false
+	}
 	switch {
 	case err != nil || s.WithParts && r.messages == nil:
 		return err
@@ -76,6 +86,9 @@ func (c *Conversation) CheckQuestion(s *Selection) error {
 	switch last := LastTurn(c.History); {
 	case s.skipping:
 		return errLongMessages
+	case s.WithParts && s.blank:
+		return fault.New(fault.InvalidParameter, "there is nothing to answer: the last question in "+
+			"MESSAGES is empty; give it a content or a file")
 	case last < 0 || c.History[last].Role != modelapi.RoleUser:
 		return fault.New(fault.InvalidParameter, "there is nothing to answer: the last row of "+
 			"MESSAGES that has content must have the role user; check the query's WHERE and ORDER BY")
@@ -125,14 +138,14 @@ func (s *Selection) omitWholeStep() {
 	for _, r := range s.rows {
 		turns.next(r.role)
 	}
-	for step := stepUpTo(int(turns) / 8); s.omitted%step != 0; {
+	for step := StepUpTo(int(turns) / 8); s.omitted%step != 0; {
 		s.dropOldestTurn()
 	}
 }
 
-// stepUpTo returns the largest power of two up to n, or 1. Omitting turns in multiples of it keeps
+// StepUpTo returns the largest power of two up to n, or 1. Omitting turns in multiples of it keeps
 // the first turn the same in several requests, so that the provider finds them in its cache.
-func stepUpTo(n int) int { return 1 << (bits.Len(uint(max(n, 1))) - 1) }
+func StepUpTo(n int) int { return 1 << (bits.Len(uint(max(n, 1))) - 1) }
 
 func (s *Selection) dropOldestTurn() bool {
 	var turns turnCounter

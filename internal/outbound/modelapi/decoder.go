@@ -178,6 +178,11 @@ func (d *decoder) interruption() error {
 	return fmt.Errorf("the service interrupted the answer, with the reason %s", d.reason)
 }
 
+// mayBeComplete reports whether the arguments so far end like an object.
+func (c *partialCall) mayBeComplete() bool {
+	return strings.HasSuffix(strings.TrimSpace(c.arguments.String()), "}")
+}
+
 // complete returns the call with an id that is not among the used ones, and adds that to them.
 func (c *partialCall) complete(usedIDs map[string]bool) ToolCall {
 	call := ToolCall{ID: c.id, Name: c.name, Arguments: strings.TrimSpace(c.arguments.String())}

@@ -62,11 +62,12 @@ func (d *decoder) addThought(b *partialBlock, text string) {
 	}
 }
 
-// thinksSilently reports whether the model has begun to reason, and the latest event has shown
-// none of it.
+// thinksSilently reports whether the model has begun to reason, or has announced more work in a
+// commentary, and the latest event has shown none of it.
 func (d *decoder) thinksSilently() bool {
-	return d.current != nil && d.current.kind == BlockReasoning && d.newReasoning.Len() == 0 &&
-		d.reason == ""
+	b := d.current
+	return b != nil && d.reason == "" && (b.kind == BlockReasoning && d.newReasoning.Len() == 0 ||
+		b.metadata.OpenAI.Phase == phaseCommentary)
 }
 
 // endFlatMessage makes the blocks of an API whose messages have one text and no order.

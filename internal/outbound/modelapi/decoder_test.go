@@ -65,6 +65,8 @@ var recordings = []struct {
 	{OpenAI, events(choice(`"tool_calls":[{"index":0,"id":"1","function":{"name":"f","arguments":"{"}}]`, ""),
 		choice(`"tool_calls":[{"index":0,"id":"1","function":{"name":"f","arguments":"}"}}]`, ""),
 		choice(`"tool_calls":[{"index":0,"id":"2","function":{"name":"g"}}]`, "tool_calls")), `f({}) g({})`},
+	{OpenAI, events(choice(`"tool_calls":[{"index":0,"id":"1","function":{"name":"f","arguments":"{"}}]`, ""),
+		choice(`"tool_calls":[{"index":1,"function":{"arguments":"}"}}]`, "tool_calls")), `f({})`},
 	{OpenAI, events(choice(`"tool_calls":[{"index":0,"function":{"name":"f","arguments":"{\"a\":"}}]`, ""),
 		choice(`"tool_calls":[{"index":0,"function":{"name":"f","arguments":"{}}"}}]`, ""),
 		choice(`"tool_calls":[{"index":0,"function":{"name":"f","arguments":"{}"}}]`, "tool_calls")), `f({"a":{}}) f({})`},

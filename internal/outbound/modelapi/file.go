@@ -34,17 +34,25 @@ func (a API) Takes(mediaType string) bool {
 	case pdfType:
 		return a != Ollama
 	}
-	return isText(mediaType)
+	return IsText(mediaType)
 }
 
-func isText(mediaType string) bool { return strings.HasPrefix(mediaType, "text/") }
+// IsText reports whether files of a type are sent as a part of the message's text.
+func IsText(mediaType string) bool {
+	kind, subtype, _ := strings.Cut(mediaType, "/")
+	switch subtype[strings.LastIndexByte(subtype, '+')+1:] {
+	case "json", "x-ndjson", "xml", "yaml", "x-yaml", "toml", "sql", "javascript", "x-sh":
+		return kind == "application" || kind == "text"
+	}
+	return kind == "text"
+}
 
 // TextBytes returns the length of a text with roughly as many tokens as the file. Services scale
 // images down, and most bytes of a large PDF are images and fonts.
 func (f File) TextBytes() int {
 	const image, largestPDF = 8000, 200_000
 	switch {
-	case isText(f.MediaType):
+	case IsText(f.MediaType):
 		return len(f.Data)
 	case f.MediaType == pdfType:
 		return min(image+len(f.Data)/8, largestPDF)
@@ -80,7 +88,7 @@ func (m Model) checkFiles(messages []Message) ([]Message, *Error) {
 			case !m.API.Takes(f.MediaType):
 				return nil, refusedFile("the %s API takes no files of the type %.60q; send a PNG or JPEG "+
 					"image, or a text file", m.API, f.MediaType)
-			case !isText(f.MediaType):
+			case !IsText(f.MediaType):
 				f.Name = cmp.Or(f.Name, "document.pdf") // only a PDF's name is sent, and it needs one
 				checked[i].Files = append(checked[i].Files, f)
 			case !utf8.Valid(f.Data):

@@ -37,6 +37,9 @@ type Delta struct {
 	Thinking        bool // the model reasons without showing it, so the next event may be far off
 }
 
+// SendsCallsWhole reports whether the API is silent while the model writes a tool call.
+func (a API) SendsCallsWhole() bool { return a == Gemini || a == Ollama }
+
 // Answer is the result of Generate.
 type Answer struct {
 	// Message can be appended to the conversation. It has tool calls only with FinishToolCalls, so

@@ -250,6 +250,10 @@ func (d *decoder) addCallDelta(delta openAICallDelta) {
 		index = *delta.Index
 	}
 	c := d.openAI.callAt[index]
+	if last := len(d.calls) - 1; c == nil && last >= 0 && delta.ID == "" && name == "" &&
+		!d.calls[last].mayBeComplete() { // some services give each piece another index
+		c = d.calls[last]
+	}
 	if c == nil || delta.follows(c) {
 		if c = d.addCall(delta.ID, name, ""); d.err != nil {
 			return

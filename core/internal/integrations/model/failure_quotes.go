@@ -93,7 +93,7 @@ func (h *Handle) noteGenerateFailure(err error, prompt modelapi.Prompt, began bo
 		encoded, err := json.Marshal(m) // has the reasoning and the tool calls too
 		complete, input = complete && err == nil, append(input, m.Text, string(encoded))
 		for _, f := range m.Files {
-			if input = append(input, f.Name); strings.HasPrefix(f.MediaType, "text/") {
+			if input = append(input, f.Name); modelapi.IsText(f.MediaType) {
 				input = append(input, string(f.Data))
 			} else {
 				complete = false

@@ -33,7 +33,7 @@ type Reply struct {
 	Usage modelapi.Usage
 	// Before is called before each piece of Text. It may block.
 	Before func(piece int)
-	// Think is called after the reasoning, and may block. Anthropic and OpenAIResponses have then
+	// Think follows reasoning and commentary, and may block. Anthropic and OpenAIResponses have then
 	// only announced it.
 	Think func()
 	// After the text, Error sends an error in the API's format, and Cut just ends the response.

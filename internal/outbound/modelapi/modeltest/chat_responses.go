@@ -106,6 +106,7 @@ func streamResponses(s *replyStream) {
 	}
 	if s.Commentary != "" {
 		w.sendMessage("commentary", func(send func(string)) bool { send(s.Commentary); return true })
+		s.Think()
 	}
 	if len(w.Text) == 0 && !w.sendText(nil) ||
 		len(w.Text) > 0 && !w.sendMessage("final_answer", w.sendText) {
