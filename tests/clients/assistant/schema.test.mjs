@@ -119,6 +119,45 @@ test("the assistant's schema", async (t) => {
     assert.doesNotMatch(JSON.stringify(deleted), /flower|Rose|Lily|Poison/);
   });
 
+  await asGuest("a remark or a cut text does not replace an answer", async (guest) => {
+    const { id } = await guest.ask(1, "Name a flower", "Rose.");
+    await guest.ask(1, "Name a flower", (call) => call.finish("Th", 100, "max_output_tokens"), id);
+    await guest.ask(1, "Name a flower", async (call) => {
+      call.send("Let me check.");
+      call.use("list_notes", [undefined]);
+      (await provider.nextCall()).finish("");
+    }, id);
+    assert.deepEqual(await guest.answers(1), ["done Rose.", "cut Th", "done Let me check."]);
+  });
+
+  await asGuest("a failed edit keeps a later question without an answer", async (guest) => {
+    const { id } = await guest.ask(1, "Hi", "Hello.");
+    await guest.ask(1, "My long report", (call) => call.refuse());
+    await guest.ask(1, "Hey", (call) => call.refuse(), id);
+    const questions = await guest.rows("SELECT question FROM turns ORDER BY id");
+    assert.deepEqual(questions.map(({ question }) => question), ["Hi", "My long report", "Hey"]);
+  });
+
+  await asGuest("an empty question is refused, and a filtered one is not sent again", async (guest) => {
+    await assert.rejects(guest.send(1, " \n"), /Please write a question/);
+    await guest.ask(1, "A forbidden flower", (call) => call.finish("", 100, "content_filter"));
+    await guest.embedded();
+    for (const chat of [1, 2]) assert.doesNotMatch((await guest.ask(chat, "A flower", "Rose.")).call.texts.join(), /forbidden/);
+  });
+
+  await asGuest("the window counts a text file by its size", async (guest) => {
+    const sizes = [];
+    for (let i = 0; i < 4; i++) {
+      const { id } = await guest.db.files.put(`${i}.txt`, new Blob(["x".repeat(100_000)], { type: "text/plain" }));
+      await guest.db.call("app.send", ["Read this", 1, id, null]);
+      const call = await provider.nextCall();
+      call.finish("Read.");
+      await guest.finished(1);
+      sizes.push(Math.round(call.texts.join().length / 100_000));
+    }
+    assert.deepEqual(sizes, [1, 2, 2, 2]);
+  });
+
   await asGuest("a regenerate that fails after a tool call can be undone", async (guest) => {
     const { id } = await guest.ask(1, "Note milk", "No.");
     const { label } = await guest.ask(1, "Note milk", async (call) => {
