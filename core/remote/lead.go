@@ -89,6 +89,9 @@ func (n *Nodes) whileLed(
 	if err := n.opts.Log.Barrier(ctx, s); err != nil {
 		return &lostError{err}
 	}
+	if !n.leads(s) { // a deposed leader passes the barrier as a follower
+		return &lostError{n.notLeader(s)}
+	}
 	working, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	watch := time.AfterFunc(ledLook, func() { // most work ends before it needs a goroutine

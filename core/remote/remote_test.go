@@ -27,6 +27,8 @@ type world struct {
 	bare    ident.NodeID // has no replicas
 	poison  bool         // work ends its node, which is started again
 	counts  map[ident.NodeID]*remote.Func[int, string]
+
+	onBarrier func() // may be nil
 }
 
 // at is the log of a node.
@@ -48,7 +50,12 @@ func (a at) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 
 func (a at) Holds(ident.ShardID) bool { return a.id != a.bare }
 
-func (a at) Barrier(context.Context, ...ident.ShardID) error { return nil }
+func (a at) Barrier(context.Context, ...ident.ShardID) error {
+	if a.onBarrier != nil {
+		a.onBarrier()
+	}
+	return nil
+}
 
 // Call implements remote.Wire.
 func (w *world) Call(
@@ -158,6 +165,19 @@ func TestFunc_On_canBeRetriedAfterAReplicaLeaves(t *testing.T) {
 	for _, node := range []ident.NodeID{1, 2} {
 		if _, err := w.counts[1].On(t.Context(), node, 1); !fault.Is(err, fault.ForwardFailed) {
 			t.Errorf("on node %d: %v", node, err)
+		}
+	}
+}
+
+// A deposed leader passes the barrier as a follower, and only then knows of the election.
+func TestFunc_deposedLeader(t *testing.T) {
+	for _, caller := range []ident.NodeID{1, 2} {
+		w := newWorld(t, nil)
+		w.lead(2, 1)
+		w.onBarrier = func() { w.lead(3, 1) }
+		got, err := w.counts[caller].List(t.Context(), []ident.ShardID{1}, 1)
+		if err != nil || !slices.Equal(got[1], []string{"1 at 3: 0"}) {
+			t.Errorf("called on node %d: %v, %v", caller, got, err)
 		}
 	}
 }
