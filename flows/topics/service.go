@@ -11,8 +11,9 @@
 // The leader of a partition also manages its consumer groups. It stores each
 // delivery before it responds.
 //
-// A deposed leader that does not know it yet can do no harm: it reads after a
-// barrier, and each write is conditional on the document being unchanged.
+// A barrier confirms the leadership before each request. A leader that is
+// deposed after that can do no harm: each write is conditional on the document
+// being unchanged.
 //
 // docs/format/topics.md describes the stored format.
 package topics
@@ -239,10 +240,9 @@ type response struct {
 // ask has the node that leads a shard answer.
 func (s *Service) ask(ctx context.Context, on ident.ShardID, r *request) (a response, err error) {
 	if s.Leads(on) {
-		if r.Send == nil { // an old copy takes no message for a duplicate that is not one
-			err = s.Log.Barrier(ctx, on)
-		}
-		if err == nil {
+		// The barrier also tells a deposed leader of the election, and partition.check then refuses
+		// the request. That matters for every write, since a backup pauses only the present leader.
+		if err = s.Log.Barrier(ctx, on); err == nil {
 			a, err = s.answer(ctx, on, r)
 		}
 		lost := replica.IsElsewhere(err) || fault.CodeOf(err).Info().Retryable && !s.Leads(on)
