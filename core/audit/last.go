@@ -30,12 +30,13 @@ type pendingEntries struct {
 }
 
 // FlushLast is Flush for a server that stops. It saves the entries that it can't write for Resume.
-// Once a call has found no majority, later ones don't wait for one. Calls must not overlap.
+// Once a call has found no majority before ctx ended, later ones don't wait for one. Calls must not
+// overlap.
 func (l *Log) FlushLast(ctx context.Context) (err error) {
 	if !l.alone {
 		err = l.Flush(ctx)
 	}
-	if system.Again(err) {
+	if system.Again(err) || err != nil && ctx.Err() != nil {
 		l.alone, err = true, nil
 	}
 	return errors.Join(err, l.savePending())

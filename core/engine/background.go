@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
@@ -34,6 +35,8 @@ type backgroundServices struct {
 	upkeep    *flows.System      // maintenance as flows
 	stop      context.CancelFunc // ends the loops
 	wg        sync.WaitGroup     // waits for them
+
+	closeWaitsFor atomic.Value // a string for the log, once Close has begun
 }
 
 // addJobKinds must be called before openJobs.

@@ -220,13 +220,17 @@ func (e *Engine) begin(starting context.Context) error {
 // call [Engine.StopJobs] first. Close returns when all of the engine's goroutines have
 // exited. If a job does not stop, Close leaves the store open and returns an error. It
 // is safe to call Close more than once.
-func (e *Engine) Close() error {
+func (e *Engine) Close() error { return e.closeBy(time.Time{}) }
+
+// closeBy is CloseBy. A zero deadline is none.
+func (e *Engine) closeBy(deadline time.Time) error {
 	e.once.Do(func() {
 		ended, end := context.WithCancel(context.Background())
 		end()
 		if e.InCluster() && e.audit != nil { // the other nodes may be stopping too
-			e.err = e.audit.FlushLast(context.Background())
+			e.err = e.flushLastAudit(deadline)
 		}
+		e.closeWaitsFor.Store("flows and maintenance, which may be using a storage")
 		if e.stop != nil {
 			e.stop()
 		}
@@ -241,7 +245,8 @@ func (e *Engine) Close() error {
 		if e.schedule != nil {
 			e.schedule.Close()
 		}
-		e.closeBackups()
+		e.closeBackups(deadline)
+		e.closeWaitsFor.Store("jobs and background work")
 		e.wg.Wait()
 		if e.hub != nil {
 			e.hub.Close()
@@ -259,31 +264,15 @@ func (e *Engine) Close() error {
 			e.err = errors.Join(e.err, e.storages.Close())
 		}
 		if e.audit != nil {
-			e.err = errors.Join(e.err, e.audit.FlushLast(context.Background()))
+			e.err = errors.Join(e.err, e.flushLastAudit(deadline))
 		}
+		e.closeWaitsFor.Store("the store")
 		if e.log != nil {
 			e.err = errors.Join(e.err, e.log.Close())
 		}
 		e.err = errors.Join(e.err, e.db.Close())
 	})
 	return e.err
-}
-
-// lastShipment bounds how long Close waits for continuous backups.
-const lastShipment = 10 * time.Second
-
-// closeBackups ships the last writes. A failure is only logged: they are safe on this server's
-// disk, and are shipped after the next start.
-func (e *Engine) closeBackups() {
-	if e.backups == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), lastShipment)
-	defer cancel()
-	if err := e.backups.Close(ctx); err != nil {
-		e.opts.Logger.Error("could not ship the latest writes to a continuous backup; keep the "+
-			"data directory and restart the server to ship them", "error", err)
-	}
 }
 
 // EndWaits fails the writes that are waiting for free space or for an unresponsive

@@ -36,6 +36,13 @@ func (m *Manager) close(ctx context.Context) (cut []Record, err error) {
 	case <-ctx.Done():
 		cut = m.atWork()
 	}
+	if len(cut) > 0 { // before the wait, which the process may not outlast
+		names := make([]string, len(cut))
+		for i := range cut {
+			names[i] = cut[i].Name()
+		}
+		m.opts.Logger.Warn("shutdown interrupted running jobs", "jobs", names)
+	}
 	return cut, m.end(now)
 }
 

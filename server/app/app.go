@@ -3,7 +3,7 @@
 // in the reverse order.
 //
 // It reads no flags and no environment. Run owns every goroutine of the server
-// and returns when all of them have ended.
+// and returns when all of them have ended, or at the shutdown timeout.
 package app
 
 import (
@@ -69,9 +69,10 @@ type Options struct {
 	ServingMySQL func(addr net.Addr)
 }
 
-// Run serves until ctx ends, then stops gracefully: what is in flight may
-// finish within the shutdown timeout. It returns nil after a complete stop,
-// and an error when the start failed or something was cut off.
+// Run serves until ctx ends, then stops gracefully within the shutdown timeout.
+// It returns nil after a complete stop, and an error when the start failed or
+// something was cut off. If the stop itself ran out of time, the data directory
+// is still open, and the process should exit.
 func Run(ctx context.Context, opts Options) (err error) {
 	logs, err := newLogger(&opts.Config.Config, opts.Stderr)
 	if err != nil {
@@ -115,10 +116,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		s.watchers.Go(func() { secure.keep(life, opened) })
 	}
 	if err := s.open(opts, ctx.Done()); err != nil {
-		err = errors.Join(err, s.stop(life, opts.Force), ignoreClosed(<-served))
-		end()
-		s.watchers.Wait()
-		return err
+		return errors.Join(err, s.shutDown(life, end, opts.Force), ignoreClosed(<-served))
 	}
 	close(opened)
 	if opts.Serving != nil {
@@ -150,10 +148,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 				"error", failed)
 		}
 	}
-	err = s.stop(life, opts.Force)
-	end()
-	s.watchers.Wait()
-	return errors.Join(failed, err, s.close(), ignoreClosed(<-served))
+	return errors.Join(failed, s.shutDown(life, end, opts.Force), ignoreClosed(<-served))
 }
 
 func ignoreClosed(err error) error {

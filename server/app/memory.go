@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/config"
 )
 
-// heapShare is the part of a memory cap that Go's heap aims at. The rest is for the program's own
+// heapShare is the part of the memory, or of a cap on it, that Go's heap aims at. The rest is for the program's own
 // pages, and for bursts.
 const heapShare = 0.8
 
@@ -35,8 +35,8 @@ func planMemory(c *config.Config, o *engine.Options, log *slog.Logger) {
 		if target = debug.SetMemoryLimit(-1); target == math.MaxInt64 { // "off"
 			target = 0
 		}
-	} else if limit > 0 {
-		debug.SetMemoryLimit(int64(float64(limit) * heapShare))
+	} else if heap := heapTarget(machine, limit); heap > 0 {
+		debug.SetMemoryLimit(heap)
 	}
 	available := smallestLimit(cmp.Or(machine, assumedMemory), limit, target)
 	limits := memoryLimits(c, available)
@@ -50,6 +50,12 @@ func planMemory(c *config.Config, o *engine.Options, log *slog.Logger) {
 		log.Warn("the caches and limits.memory together exceed the available memory, so the server "+
 			"may be killed; lower them", "caches", readable(caches))
 	}
+}
+
+// heapTarget returns the size that the heap should stay below, given the machine's memory and the
+// process's limit. Each is 0 if it is unknown. Without a target, garbage could fill a small machine.
+func heapTarget(machine, limit int64) int64 {
+	return int64(float64(smallestLimit(machine, limit)) * heapShare)
 }
 
 // cacheSizes returns the configured sizes, with defaults that grow with the memory budget. The

@@ -27,6 +27,16 @@ func TestMemoryLimits(t *testing.T) {
 	check(400, 40, 8)
 }
 
+func TestHeapTarget(t *testing.T) {
+	for machineAndLimit, want := range map[[2]int64]int64{
+		{500, 0}: 400, {500, 1000}: 400, {8000, 1000}: 800, {0, 1000}: 800, {0, 0}: 0,
+	} {
+		if got := heapTarget(machineAndLimit[0]<<20, machineAndLimit[1]<<20); got != want<<20 {
+			t.Errorf("%v MiB: got %d MiB, want %d", machineAndLimit, got>>20, want)
+		}
+	}
+}
+
 func TestCacheSizes(t *testing.T) {
 	for _, c := range []struct {
 		available, budget, storeCache config.Size // in MiB, as is want

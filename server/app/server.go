@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -34,6 +35,8 @@ type server struct {
 	requests    context.Context // of all requests and sockets
 	cutRequests context.CancelFunc
 
+	stopWaitsFor atomic.Value // a string for the log; see shutDown
+
 	db      *engine.Engine // nil until open
 	sockets *ws.Server     // nil until open
 
@@ -41,13 +44,13 @@ type server struct {
 	mysql     *mysql.Server // nil until open, and without mysqlPort
 }
 
-// stop stops accepting and waits for requests and sockets until the shutdown
-// timeout or force. It returns an error that says what it cut off.
-func (s *server) stop(life context.Context, force <-chan struct{}) error {
+// stop stops accepting and waits for requests and sockets until grace has
+// passed or force is closed. It returns an error that says what it cut off.
+func (s *server) stop(life context.Context, grace time.Duration, force <-chan struct{}) error {
 	s.log.Info("stopping", "requests", s.api.InFlight(), "websockets", s.connections(),
 		"jobs", s.runningJobs())
 	s.api.Stopping()
-	ctx, cancel := context.WithTimeout(life, s.config.Server.ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(life, grace)
 	defer cancel()
 	watched := make(chan struct{})
 	go func() { // ends with ctx, which is ended below
@@ -87,16 +90,19 @@ func (s *server) stop(life context.Context, force <-chan struct{}) error {
 	}
 	sockets.Wait()
 	cut = max(cut, cutMultiplexed) + cutMySQL // InFlight counts both kinds of HTTP requests
+	if cut > 0 || cutSockets > 0 {
+		s.log.Warn("shutdown cancelled requests", "requests", cut, "websockets", cutSockets)
+	}
+	s.stopWaitsFor.Store("the requests of other nodes")
 	nodeErr := s.node.stop(ctx)
 	s.cutRequests()
+	s.stopWaitsFor.Store("interrupted jobs")
 	jobs.Wait()
 	cancel()
 	<-watched
+	s.stopWaitsFor.Store("cancelled requests")
 	httpErr := s.https.stop()
 	s.api.Drain() // the engine must not be closed under a handler
-	if len(cutJobs) > 0 {
-		s.log.Warn("shutdown interrupted running jobs", "jobs", cutJobs)
-	}
 	return errors.Join(cutError(cut, cutSockets, cutJobs), stuck, nodeErr, httpErr)
 }
 
@@ -115,12 +121,12 @@ func (s *server) connections() int {
 }
 
 // close closes the engine.
-func (s *server) close() error {
+func (s *server) close(deadline time.Time) error {
 	if s.db == nil {
 		return nil
 	}
 	start := time.Now()
-	err := s.db.Close()
+	err := s.db.CloseBy(deadline)
 	s.log.Info("stopped", "closed_in", time.Since(start).Round(time.Millisecond).String())
 	return err
 }

@@ -26,8 +26,10 @@ var serverSettings = []Setting{
 		Doc: "TCP port for HTTP and WebSocket connections, or for HTTPS if TLS is on. 0 picks a " +
 			"free port.",
 		field: func(c *Config) any { return &c.Server.Port }},
-	{Section: "server", Key: "shutdown_timeout", Default: "10s", Max: 10 * minute,
-		Doc:   "How long the server waits at shutdown for running requests before it aborts them.",
+	{Section: "server", Key: "shutdown_timeout", Default: "9s", Max: 10 * minute,
+		Doc: "How long a stop may take. Running requests and jobs are cancelled after two thirds of " +
+			"it. The server exits when it has passed, but allows itself at least 3s. Keep it below " +
+			"the time after which your platform kills the process, which is 10s for Docker.",
 		field: func(c *Config) any { return &c.Server.ShutdownTimeout }},
 	{Section: "server", Key: "idle_timeout", Default: "2m", Min: second,
 		Doc:   "How long an idle HTTP connection stays open.",
