@@ -261,7 +261,7 @@ func (t *stream) awaitPrevious(r *run) error {
 		return err
 	}
 	if now := t.from(r); open > 0 && previous.State != flowrun.Failed {
-		return errWait{now.Add(min(max(now.Sub(r.Since)/4, time.Second), time.Minute))}
+		return errWait{now.Add(min(max(now.Sub(t.waitStart(r))/4, time.Second), time.Minute))}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

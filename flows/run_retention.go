@@ -27,7 +27,7 @@ const (
 // Trim removes expired runs, the runs of dropped flows and ended push subscriptions from the shards
 // that this node leads. It is called by the engine.
 func (s *Service) Trim(ctx context.Context) error {
-	sweep := s.Now().Sub(time.Unix(s.sweptFailed.Load(), 0)) >= sweepEvery
+	sweep := s.Now().Sub(time.Unix(s.sweptFailed.Load(), 0)).Abs() >= sweepEvery
 	for _, n := range s.allShards() {
 		if !s.Leads(n) {
 			continue

@@ -167,7 +167,7 @@ func (sh *shard) follow() error {
 		if err != nil {
 			return err
 		}
-		if sh.busy && sh.Now().Sub(sh.seen.Time()) < storeEvery { // not catching up
+		if sh.busy && sh.Clock.Time().Sub(sh.seen.Time()) < storeEvery { // not catching up
 			_ = retry.Sleep(sh.ctx, readPause) // the next round checks the context
 		}
 		if !complete && sh.seen > before {

@@ -215,7 +215,7 @@ func (t *stream) from(r *run) time.Time {
 	defer t.mu.Unlock()
 	now := t.Now()
 	if r.Since.IsZero() {
-		r.Since = now.UTC()
+		r.Since, r.Restarted = now.UTC(), time.Time{}
 	}
 	return now
 }
@@ -253,6 +253,7 @@ func (t *stream) done(r *run, name string, out record, input flowrun.StepInput, 
 	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
 	r.Error, r.ErrorMarks = "", ""
 	r.Passed, r.Until, r.Push, r.Child = false, time.Time{}, nil, ""
+	r.Restarted = time.Time{}
 	r.NotBefore = time.Time{} // a stopped step ends before it
 	return nil
 }
@@ -260,7 +261,7 @@ func (t *stream) done(r *run, name string, out record, input flowrun.StepInput, 
 // step executes a step. The result is empty if it found no row, and nil if it never returns rows.
 func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 	if step.Wait > 0 {
-		if until := r.Since.Add(step.Wait); t.Now().Before(until) {
+		if until := t.waitStart(r).Add(step.Wait); t.Now().Before(until) {
 			return nil, errWait{until}
 		}
 		return nil, nil

@@ -184,9 +184,7 @@ func (r *Run) SQL(ctx context.Context, name, sql string, params ...any) error {
 func (r *Run) Wait(ctx context.Context, name string, d time.Duration) error {
 	var none struct{}
 	return r.step(ctx, name, []any{d.String()}, &none, func(context.Context) (any, error) {
-		r.stream.mu.Lock()
-		until := r.run.Since.Add(d)
-		r.stream.mu.Unlock()
+		until := r.stream.waitStart(r.run).Add(d)
 		if r.stream.Now().Before(until) {
 			return nil, errWait{until}
 		}

@@ -20,7 +20,7 @@ func (t *stream) waitForRow(ctx context.Context, r *run, id session.Identity, st
 	}
 	var end time.Time
 	if step.Timeout > 0 {
-		if end = r.Since.Add(step.Timeout); !t.Now().Before(end) {
+		if end = t.waitStart(r).Add(step.Timeout); !t.Now().Before(end) {
 			return record{}, nil // it goes on all the same; STEP.name has no row
 		}
 	}
@@ -32,7 +32,7 @@ const maxPollGap = time.Minute
 // nextPoll returns the wait until a step checks again, which grows with the step's age. It is over
 // by end, unless that is zero.
 func (t *stream) nextPoll(r *run, end time.Time) error {
-	until := t.Now().Add(min(max(t.Now().Sub(r.Since)/4, time.Second), maxPollGap))
+	until := t.Now().Add(min(max(t.Now().Sub(t.waitStart(r))/4, time.Second), maxPollGap))
 	if !end.IsZero() && end.Before(until) {
 		until = end
 	}

@@ -118,6 +118,7 @@ func (t *stream) setAlarm(a *alarm) {
 		heap.Push(&t.waiting, a)
 		t.count(t.shareOf(a.owner), a.usage(), 1)
 	}
+	t.waiting.notePlanned(t.waiting.byRun[a.run], a.planned)
 }
 
 // hurry has a waiting run look at what it waits for now.
@@ -235,7 +236,9 @@ func (t *stream) turn() (more bool, err error) {
 func (t *stream) due(f *Flow) (more bool, err error) {
 	for range pageRuns {
 		t.mu.Lock()
-		if t.full() || t.waiting.Len() == 0 || t.waiting.first().at.After(t.Now()) {
+		now := t.Now()
+		t.waiting.wakeFuture(now)
+		if t.full() || t.waiting.Len() == 0 || t.waiting.first().at.After(now) {
 			t.mu.Unlock()
 			return false, nil
 		}
@@ -277,6 +280,7 @@ func (t *stream) loadRun(f *Flow, a *alarm) (err error) {
 		return nil
 	}
 	r.unchanged = r.State == flowrun.Waiting
+	r.dropFutureDelays(t.Now())
 	if r.of = f.version(r.Version); r.of == nil {
 		r.fail(t.Now(), errForgotten)
 	}

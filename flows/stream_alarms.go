@@ -5,24 +5,26 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 )
 
 // alarm says when a run that has a document goes on.
 type alarm struct {
-	at    time.Time // zero for at once
-	seq   clock.Seq
-	run   string
-	owner flowrun.OwnerKey
-	bytes int // that the run takes in memory
-	index int // in the heap
+	at      time.Time // zero for at once
+	planned time.Time // when at was computed
+	seq     clock.Seq
+	run     string
+	owner   flowrun.OwnerKey
+	bytes   int // that the run takes in memory
+	index   int // in the heap
 }
 
 // alarmOf returns the alarm that a run's state asks for.
 func alarmOf(r *run) *alarm {
 	a := &alarm{seq: r.Event.Seq, run: r.ID, owner: flowrun.KeyOf(r.Event.Owner), bytes: r.Size()}
 	if r.State == flowrun.Waiting && !r.hurried {
-		a.at = r.Next
+		a.at, a.planned = r.Next, r.plannedAt()
 	}
 	return a
 }
@@ -32,8 +34,9 @@ func (a *alarm) usage() usage { return usage{waiting: 1, waitingBytes: a.bytes} 
 // alarms has one alarm for each run that is not in memory: the earliest first, and among equals
 // that of the oldest event. The zero value has none.
 type alarms struct {
-	heap  []*alarm
-	byRun map[string]*alarm
+	heap        []*alarm
+	byRun       map[string]*alarm
+	lastPlanned time.Time // no alarm was planned later
 }
 
 // move changes the time of a run's alarm, and reports whether it has one.
@@ -44,6 +47,28 @@ func (h *alarms) move(run string, to time.Time) bool {
 		heap.Fix(h, a.index)
 	}
 	return a != nil
+}
+
+// notePlanned records when an alarm's time was computed.
+func (h *alarms) notePlanned(a *alarm, planned time.Time) {
+	if a.planned = planned; planned.After(h.lastPlanned) {
+		h.lastPlanned = planned
+	}
+}
+
+// wakeFuture makes the alarms due that were planned in the future; see run_clock.go.
+func (h *alarms) wakeFuture(now time.Time) {
+	if !futuretime.IsAhead(h.lastPlanned, now) {
+		return
+	}
+	h.lastPlanned = time.Time{}
+	for _, a := range h.heap {
+		if futuretime.IsAhead(a.planned, now) {
+			a.at, a.planned = time.Time{}, time.Time{}
+		}
+		h.notePlanned(a, a.planned)
+	}
+	heap.Init(h)
 }
 
 // first returns the earliest alarm, nil for none.

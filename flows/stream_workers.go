@@ -138,7 +138,11 @@ func (t *stream) finish(r *run) bool {
 		}
 		t.countersOf(r).retries.Add(1)
 		if err := t.record(r); err == nil {
-			_ = t.sleepUnlessStopped(r.ctx, r, again) // the next round checks the context
+			if t.sleepUnlessStopped(r.ctx, r, again) == nil { // else the next round sees why
+				t.mu.Lock()
+				r.NotBefore = time.Time{} // it has passed, even if the clock was set back
+				t.mu.Unlock()
+			}
 		} else if t.ctx.Err() == nil && t.judge(r, err) == 0 {
 			return true
 		}
@@ -237,9 +241,11 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 	switch {
 	case err == nil:
 		r.State, r.Ended, r.Next = flowrun.Completed, t.Now().UTC(), time.Time{}
+		r.Planned = time.Time{}
 		return 0
 	case errors.As(err, &wait):
 		r.State, r.Next, r.Attempts, r.Error, r.ErrorMarks = flowrun.Waiting, wait.until.UTC(), 0, "", ""
+		r.Planned = t.Now().UTC()
 		r.countWait(wait.until)
 		return 0
 	case r.isToolRefusal(err):
@@ -296,7 +302,8 @@ var busyBackoff = retry.Backoff{Min: 100 * time.Millisecond, Max: 15 * time.Seco
 // retryAfter marks a run for another attempt, and returns the delay. REQUIRES: t.mu is held.
 func (t *stream) retryAfter(r *run, delay time.Duration, err error) time.Duration {
 	delay = withJitter(delay)
-	r.State, r.Next = flowrun.Retrying, t.Now().Add(delay).UTC()
+	r.Planned = t.Now().UTC()
+	r.State, r.Next = flowrun.Retrying, r.Planned.Add(delay)
 	r.Error, r.ErrorMarks = detail.Excerpt(err, maxErrorBytes)
 	return delay
 }

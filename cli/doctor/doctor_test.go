@@ -150,6 +150,9 @@ func TestExamine(t *testing.T) {
 			{"failed", "1", "", "", "s3", "b2"}, {"completed", "96", "true", "", "s3", "b1"}}},
 			want: []string{"urgent backups: The last backup, b2, failed",
 				"urgent backups: The last backup is 4 days old"}},
+		{name: "an old backup that is dated ahead", rows: map[string][][]string{
+			"system.backups": {{"completed", "-800", "true", "", "s3", "b1"}}, "backup_age_seconds": {{"345600"}}},
+			want: []string{"urgent backups: The last backup is 4 days old"}},
 		{name: "an old backup after a continuous one", rows: map[string][][]string{"system.backups": {
 			{"completed", "96", "true", "", "s3", "b2"}, {"completed", "0", "true", "", "s3", "b1"}}}},
 		{name: "a damaged backup, one that is behind, and a stuck erasure", rows: map[string][][]string{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/textcache"
 )
 
@@ -74,7 +75,7 @@ func (g *guesses) admit(s source) error {
 
 func (g *guesses) refusal(f failure) error {
 	wait := f.until.Sub(g.opts.Now())
-	if wait <= 0 {
+	if wait <= 0 || futuretime.IsAhead(f.until.Add(-g.opts.LockFor), g.opts.Now()) {
 		return nil
 	}
 	g.refused.Add(1)

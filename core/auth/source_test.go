@@ -83,3 +83,16 @@ func TestService_ManyGuessesAtOnce(t *testing.T) {
 		t.Errorf("slowed: %q", slowed)
 	}
 }
+
+func TestService_LockEndsWhenTheClockIsSetBack(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for range 3 {
+		_, err := w.Login(t.Context(), "root", "wrong")
+		wantCode(t, "a guess", err, fault.InvalidCredentials)
+	}
+	w.now = w.now.Add(-8 * time.Hour)
+	if _, err := w.Login(t.Context(), "root", "root-password"); err != nil {
+		t.Error(err)
+	}
+}

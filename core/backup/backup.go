@@ -47,7 +47,7 @@ type Options struct {
 	// Verify is how often the newest backup of each place is tried by a restore; 0 is never.
 	Verify time.Duration
 	// Times are when a full backup of the database is made in To without being asked; zero is never.
-	// Those that are older than Keep are dropped, but for the newest that is good; 0 drops none.
+	// Those that are older than Keep are dropped, but for the last good ones; 0 drops none.
 	Times schedule.Times
 	To    ident.StorageID
 	Keep  time.Duration

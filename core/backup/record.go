@@ -50,6 +50,9 @@ type record struct {
 	Nodes []ident.NodeID `json:"nodes,omitempty"`
 	// Encrypted is nil until the backup is stored, and if a release before 0.5 wrote the record.
 	Encrypted *bool `json:"encrypted,omitempty"`
+	// FailedAt is the commit time at which the last trial failed. It is later than Tried while commit
+	// times lead the clock. Releases before 0.6 omit it.
+	FailedAt time.Time `json:"failed_at,omitzero"`
 	// Progress is set by a scheduled trial that has passed.
 	Progress *trialProgress `json:"trial_progress,omitempty"`
 }
@@ -63,8 +66,8 @@ type packRef struct {
 func (r *Record) location() location { return location{r.Storage, r.Folder} }
 
 // failedSince reports whether a trial has failed since a full backup was taken.
-func (r *Record) failedSince(full time.Time) bool {
-	return r.Failed && r.Tried.Truncate(time.Millisecond).After(full)
+func (r *record) failedSince(full time.Time) bool {
+	return r.Failed && (r.Tried.Truncate(time.Millisecond).After(full) || r.FailedAt.After(full))
 }
 
 func (r *Record) lineage() string {

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -50,7 +51,8 @@ func (b *Backups) newSample(rec *record, c *chain) (*sample, error) {
 	last := new(record)
 	for _, r := range all {
 		if r.location() == rec.location() && r.lineage() == rec.lineage() &&
-			(r.Failed || r.Progress != nil) && !r.Tried.Before(last.Tried) {
+			(r.Failed || r.Progress != nil) && !r.Tried.Before(last.Tried) &&
+			(r.Failed || !futuretime.IsFarAhead(r.Tried, b.Now())) {
 			last = r
 		}
 	}

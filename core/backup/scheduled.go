@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 )
 
 // tryLook is how often the server checks whether a trial restore is due.
@@ -43,7 +44,8 @@ func (b *Backups) tryDue(ctx context.Context) error {
 		return err
 	}
 	for _, r := range newest(all) {
-		if b.Now().Sub(r.Tried) < b.opts.Verify || b.isElsewhere(r) {
+		now := b.Now()
+		if now.Sub(r.Tried) < b.opts.Verify && !futuretime.IsFarAhead(r.Tried, now) || b.isElsewhere(r) {
 			continue
 		}
 		_, err := b.Jobs.Start(ctx, job.Request{Kind: job.TryBackup,
@@ -61,13 +63,16 @@ func (b *Backups) scheduled() ([]*record, error) {
 	return slices.DeleteFunc(all, func(r *record) bool { return !r.Scheduled }), err
 }
 
-// lastAsked returns when the newest scheduled backup was begun, or when this process was.
+// lastAsked returns when the newest scheduled backup was begun, or when this process was. It ignores
+// backups that a wrong clock has dated far in the future.
 func (b *Backups) lastAsked(context.Context) (time.Time, error) {
 	all, err := b.scheduled()
-	if len(all) == 0 {
-		return b.made, err
+	for _, r := range slices.Backward(all) {
+		if !futuretime.IsFarAhead(r.Asked, b.Now()) {
+			return r.Asked, err
+		}
 	}
-	return all[len(all)-1].Asked, err
+	return b.made, err
 }
 
 // backUp starts a scheduled backup, unless the last one is still being made, and drops old ones.
@@ -98,17 +103,23 @@ func (b *Backups) backUp(ctx context.Context) error {
 	return errors.Join(failed, err)
 }
 
-// dropOld drops scheduled backups that are older than they are kept. The newest one stays that a
-// restore has not found to be damaged, and so does what others go on from.
+// dropOld drops the scheduled backups that are older than Options.Keep, except for the newest good
+// ones (see minKept) and those that others build on. A backup is good unless a restore has found it
+// damaged.
 func (b *Backups) dropOld(ctx context.Context, all []*record) error {
 	if b.opts.Keep <= 0 {
 		return nil
 	}
-	good := false
-	for i := len(all) - 1; i >= 0; i-- {
-		r := all[i]
-		if !good || b.Now().Sub(r.Asked) < b.opts.Keep {
-			good = good || !r.At.IsZero() && !r.Failed
+	now := b.Now()
+	missing, asked := b.minKept(now), now
+	for _, r := range slices.Backward(all) {
+		if !futuretime.IsFarAhead(r.Asked, now) { // else it is as old as the one after it
+			asked = r.Asked
+		}
+		if missing > 0 || now.Sub(asked) < b.opts.Keep {
+			if !r.At.IsZero() && !r.Failed {
+				missing--
+			}
 			continue
 		}
 		if err := b.Drop(ctx, r.ID); err != nil && !fault.Is(err, fault.InUse) {
@@ -116,4 +127,20 @@ func (b *Backups) dropOld(ctx context.Context, all []*record) error {
 		}
 	}
 	return nil
+}
+
+// lastKept is the number of good scheduled backups that age alone never removes. After a step of the
+// clock or a long downtime, all backups seem old at once.
+const lastKept = 7
+
+// minKept returns lastKept, or the smaller number of earlier backups that the configured schedule
+// has within Options.Keep. A short Keep thus takes no more space than it asks for.
+func (b *Backups) minKept(now time.Time) int {
+	earlier := -1 // the last time is that of the backup which is about to be made
+	for at := now.Add(-b.opts.Keep); earlier < lastKept; earlier++ {
+		if at = b.opts.Times.Next(at); at.After(now) {
+			break
+		}
+	}
+	return max(earlier, 1)
 }

@@ -104,17 +104,14 @@ type Health struct {
 // Health returns the present state of the backups.
 func (b *Backups) Health() (h Health, err error) {
 	all, err := b.records()
-	var latest time.Time
+	found := false
 	for _, r := range newest(all) {
-		at, complete := b.reaches(r), b.ship.status(r.ID).complete
-		if complete.After(at) {
-			at = complete
-		}
-		if r.Scope == (Scope{}) && at.After(latest) {
-			latest, h.Age = at, max(0, b.Now().Sub(at))
+		age := b.age(r)
+		if r.Scope == (Scope{}) && (!found || age < h.Age) {
+			found, h.Age = true, age
 		}
 		if r.Continuous && (replica.Leads(b.Log, ident.SystemShard) || r.ShipError != "") {
-			h.ShippingDelay = max(h.ShippingDelay, b.Now().Sub(at)-b.opts.ShipInterval)
+			h.ShippingDelay = max(h.ShippingDelay, age-b.opts.ShipInterval)
 		}
 		if r.Failed {
 			h.FailedTrials++
@@ -122,6 +119,20 @@ func (b *Backups) Health() (h Health, err error) {
 	}
 	h.Unencrypted = b.countUnencrypted(all)
 	return h, err
+}
+
+// age returns the time since the latest moment that a backup can restore.
+func (b *Backups) age(r *record) time.Duration {
+	at, complete := b.reaches(r), b.ship.status(r.ID).complete
+	now := b.Now()
+	age := now.Sub(at)
+	if age < 0 { // at is a commit time, and those lead a clock that was set back
+		age = max(0, b.Clock.Time().Sub(at))
+	}
+	if idle := now.Sub(complete); idle >= 0 {
+		age = min(age, idle)
+	}
+	return age
 }
 
 // newest returns the continuous backups that are shipping, and the newest other backup of each

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -82,6 +83,9 @@ func (b *Backups) recordTrial(ctx context.Context, id string, s *sample, err err
 	}
 	return errors.Join(err, b.change(ctx, id, func(r *record) {
 		r.Tried, r.Trial, r.Failed = b.Now().UTC(), verdict, err != nil
+		if r.FailedAt = (time.Time{}); r.Failed {
+			r.FailedAt = b.Clock.Time().UTC().Truncate(time.Millisecond)
+		}
 		r.TrialMarks = detail.MarksOf(verdict, err)
 		if s != nil && err == nil {
 			r.Progress = &s.next

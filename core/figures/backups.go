@@ -43,7 +43,7 @@ func (s *Sources) erasures() []Figure {
 	var oldest time.Duration
 	for i := range all {
 		if all[i].Ended == nil {
-			oldest = max(oldest, s.Now().Sub(all[i].Time))
+			oldest = max(oldest, s.Now().Sub(all[i].Time).Abs()) // a future time must not hide it
 		}
 	}
 	return erasures(oldest)

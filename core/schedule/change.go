@@ -57,7 +57,9 @@ func (t *task) setTimes() {
 			"schedule", t.has.Schedule, "error", err)
 	}
 	t.Times = times
-	if t.now = t.opts.Now; t.interval() && t.Times.every < byClock {
+	// Round drops the monotonic reading, with which comparisons would miss a step of the clock.
+	t.now = func() time.Time { return t.opts.Now().Round(0) }
+	if t.interval() && t.Times.every < byClock {
 		t.now = time.Now // it knows how much time has passed, too
 	}
 }

@@ -9,7 +9,8 @@
 //  3. An interval below an hour goes by the time that passes, whatever is done to the clock.
 //     All else goes by the clock, also while the machine sleeps. When that jumps over the time
 //     of a cron expression this was missed, and when it is set back by less than three hours
-//     nothing runs a second time.
+//     nothing runs a second time. After a larger step back, the plan and a last run that is
+//     still in the future no longer count.
 package schedule
 
 import (

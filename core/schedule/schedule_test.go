@@ -297,3 +297,31 @@ func TestScheduler_CloseWaits(t *testing.T) {
 		w.ran(t)
 	})
 }
+
+func TestScheduler_lastRunInTheFuture(t *testing.T) {
+	for ahead, want := range map[time.Duration][]string{
+		3 * time.Hour:       {"02 03:00:00"},
+		40 * 24 * time.Hour: {"01 03:00:00", "02 03:00:00"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, schedule.Options{})
+			last := w.now().Add(ahead)
+			w.Add(schedule.Entry{Times: parse(t, "0 3 * * *"), Missed: schedule.CatchUp, Run: w.run(0),
+				Last: func(context.Context) (time.Time, error) { return last, nil }})
+			w.pass(t, 28*time.Hour)
+			w.ran(t, want...)
+		})
+	}
+}
+
+func TestScheduler_clockIsSetBackDuringARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, schedule.Options{})
+		w.setClock(10 * 24 * time.Hour)
+		w.Add(schedule.Entry{Times: parse(t, "0 3 * * *"), Run: w.run(time.Hour)})
+		w.pass(t, 3*time.Hour+time.Minute)
+		w.setClock(-10 * 24 * time.Hour)
+		w.pass(t, 24*time.Hour)
+		w.ran(t, "11 03:00:00", "02 03:00:00")
+	})
+}

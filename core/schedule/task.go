@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 )
 
 const (
@@ -18,9 +19,6 @@ const (
 	byClock = time.Hour
 	// late is how long after its time a run was missed.
 	late = 5 * time.Minute
-	// setRight is how far a clock is set back that was wrong: what was planned by it counts no
-	// more. Less is a correction.
-	setRight = 3 * time.Hour
 	// logEvery is how often a task that keeps failing is logged.
 	logEvery = 5 * time.Minute
 )
@@ -33,6 +31,7 @@ type task struct {
 	now    func() time.Time
 	from   time.Time // due was planned then
 	due    time.Time
+	since  time.Time     // stands in for a Last that is far in the future
 	logged time.Time     // when a repeated failure was last logged
 	has    Change        // what it goes by
 	asked  bool          // it is to run whatever its times say
@@ -54,6 +53,7 @@ func newTask(o *Options, e Entry, c Change) *task {
 	t.state = State{Name: t.Name, Place: t.Place, Flow: t.Flow, Needed: t.Needed}
 	t.setTimes()
 	now := t.now()
+	t.since = now
 	switch {
 	case t.First != 0 && (c.Schedule == "" || t.interval()):
 		t.plan(now, now.Add(max(t.First, 0)))
@@ -86,8 +86,8 @@ func (t *task) wait(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		t.follow()
 		now := t.now()
-		if now.Before(t.from.Add(-setRight)) {
-			t.plan(now, t.Times.Next(now))
+		if futuretime.IsFarAhead(t.from, now) {
+			t.startOver(now)
 		}
 		left := t.due.Sub(now)
 		switch {
@@ -110,6 +110,15 @@ func (t *task) wait(ctx context.Context) bool {
 	return false
 }
 
+// startOver discards the plan after the clock was set far back.
+func (t *task) startOver(now time.Time) {
+	if t.since = now; t.Last != nil {
+		t.plan(now, now) // it says whether a run was missed
+	} else {
+		t.plan(now, t.Times.Next(now))
+	}
+}
+
 // turn runs the entry, if it is up to this node and still due, and plans the next time.
 func (t *task) turn(ctx context.Context) {
 	began, due, ran := t.now(), t.due, false
@@ -122,6 +131,9 @@ func (t *task) turn(ctx context.Context) {
 			last, err := t.Last(ctx)
 			if err != nil {
 				return err
+			}
+			if futuretime.IsFarAhead(last, began) {
+				last = t.since
 			}
 			due = t.Times.Next(last)
 		}
@@ -146,6 +158,9 @@ func (t *task) turn(ctx context.Context) {
 	}
 	if err != nil && t.Retry > 0 {
 		next = earlier(next, now.Add(t.Retry))
+	}
+	if now.Before(began) { // the clock was set back during the run, which wait has to see
+		now = began
 	}
 	t.plan(now, next)
 	if ctx.Err() == nil {

@@ -281,3 +281,17 @@ func TestDeliveries_forwarded(t *testing.T) {
 		consume(0, 1)
 	}
 }
+
+func TestConsume_hiddenWhileTheClockWasAhead(t *testing.T) {
+	t.Parallel()
+	b, pass := timedBench(t, topics.Options{}, 1)
+	pass(8 * time.Hour)
+	b.want(take+"VISIBILITY '1h'", "0", "offset")
+	pass(-8 * time.Hour)
+	b.want(take, "", "offset")
+	b.reload()
+	pass(59 * time.Minute)
+	b.want(take, "", "offset")
+	pass(2 * time.Minute)
+	b.want(take, "0", "offset")
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/records/topicdoc"
 )
 
@@ -24,10 +25,11 @@ import (
 // claim, and from then on has claims of its own that no other claim follows. Releasing the whole
 // response instead would let one bad message turn all the others into dead letters.
 type group struct {
-	next   int64  // the first offset that was not looked at for the group
-	items  []item // those before it that are not acknowledged, by offset
-	claims map[int]*topicdoc.Claim
-	last   int // number of the last claim
+	next    int64  // the first offset that was not looked at for the group
+	items   []item // those before it that are not acknowledged, by offset
+	claims  map[int]*topicdoc.Claim
+	last    int       // number of the last claim
+	updated time.Time // when it was last stored
 
 	byOwner bool // see Topic.ByOwner
 }
@@ -62,6 +64,20 @@ func (g *group) search(offset int64) (i int, found bool) {
 	return slices.BinarySearchFunc(g.items, offset, func(it item, o int64) int {
 		return cmp.Compare(it.offset, o)
 	})
+}
+
+// followClockBack moves the ends of all claims back by as much as the clock was set back since the
+// group was stored, and reports whether any have moved. Their messages would stay hidden otherwise.
+func (g *group) followClockBack(now time.Time) bool {
+	if len(g.claims) == 0 || !futuretime.IsAhead(g.updated, now) {
+		return false
+	}
+	for _, c := range g.claims {
+		if !c.Until.IsZero() {
+			c.Until = c.Until.Add(now.Sub(g.updated))
+		}
+	}
+	return true
 }
 
 // holder returns the claim by which somebody has an item now.
@@ -338,7 +354,8 @@ func (g *group) doc(now time.Time) *topicdoc.Group {
 
 // group returns the group, whose items have no keys yet.
 func groupOf(d *topicdoc.Group) *group {
-	g := &group{next: d.Next, last: d.Last, claims: make(map[int]*topicdoc.Claim, len(d.Claims))}
+	g := &group{next: d.Next, last: d.Last, updated: d.Updated,
+		claims: make(map[int]*topicdoc.Claim, len(d.Claims))}
 	for _, s := range d.Open {
 		for o := s.From; o <= s.To; o++ {
 			g.items = append(g.items, item{offset: o, claim: s.Claim, tries: s.Tries, letter: s.Letter})

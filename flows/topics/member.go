@@ -52,12 +52,14 @@ func (p *partition) withOnce(ctx context.Context, name string, r *record,
 		}
 		g := m.group
 		m.group = nil // until it is known that this is what is stored
+		moved := g.followClockBack(p.Now())
 		changed, writes, err := f(g, m.seq > 0)
 		if err != nil {
 			return err
 		}
-		if changed {
-			w, err := catalog.KeptTopicGroups.Put(p.prefix()+name, g.doc(p.Now().UTC()), m.seq)
+		if changed || moved {
+			g.updated = p.Now().UTC()
+			w, err := catalog.KeptTopicGroups.Put(p.prefix()+name, g.doc(g.updated), m.seq)
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err = s.Query(ctx, "SELECT b.status, TIMESTAMPDIFF(HOUR, GREATEST(b.created_at, "+
 		"COALESCE(b.reaches, b.created_at)), NOW()), b.restorable, COALESCE(b.trial, ''), s.type, b.id "+
 		"FROM system.backups b LEFT JOIN system.storages s ON s.id = b.storage WHERE "+
-		"b.scope = 'database' AND b.status NOT IN ('queued', 'running') ORDER BY b.created_at DESC")
+		"b.scope = 'database' AND b.status NOT IN ('queued', 'running') ORDER BY b.id DESC")
 	if err != nil {
 		return nil, err
 	}
@@ -34,6 +34,12 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 			hours = min(hours, number(r[1]))
 		}
 	}
+	// After the clock was set back, only the server knows the age of a backup that is dated ahead.
+	age, err := stat(ctx, s, "backup_age_seconds")
+	if err != nil {
+		return nil, err
+	}
+	hours = max(hours, age/3600)
 	const maxHours = 48
 	advice, sql := "Set backup.schedule and backup.storage. See docs/operate/backup.md.", ""
 	if last == nil || hours > maxHours {

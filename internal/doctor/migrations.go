@@ -16,7 +16,8 @@ const continueMigration = "Run kalam migrate again, which continues the migratio
 // the checks and options named kalam_closed with which the files of release 0.5 close a table.
 func unfinishedMigrations(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, fmt.Sprintf("SELECT name, options FROM system.namespaces "+
-		"WHERE options IS NOT NULL AND (locked_at IS NULL OR locked_at < NOW() - INTERVAL %d SECOND)",
+		"WHERE options IS NOT NULL AND (locked_at IS NULL OR locked_at < NOW() - INTERVAL %d SECOND "+
+		"OR locked_at > NOW() + INTERVAL %[1]d SECOND)",
 		int(migrationlock.MaxAge.Seconds())))
 	if fault.Is(err, fault.ColumnNotFound) { // release 0.5 does not record the age
 		return nil, errNotApplicable

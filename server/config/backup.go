@@ -33,8 +33,8 @@ var backupSettings = []Setting{
 		Doc:   "Storage for scheduled backups. Create it with CREATE STORAGE.",
 		field: func(c *Config) any { return &c.Backup.Storage }},
 	{Section: "backup", Key: "keep", Default: "720h",
-		Doc: "How long scheduled backups are kept. 0 keeps them forever. The newest good backup is " +
-			"never dropped.",
+		Doc: "How long scheduled backups are kept. 0 keeps them forever. Age never removes the " +
+			"last 7 good ones, or as many as backup.schedule makes in this time if that is fewer.",
 		field: func(c *Config) any { return &c.Backup.Keep }},
 	{Section: "backup", Key: "verify", Default: "24h",
 		Doc: "How often the server tests the newest backup in each path by restoring it into hidden " +

@@ -66,6 +66,10 @@ type LastTime struct {
 	Run string    `json:"run"`
 	// RestoredFrom is the flow's number in its backup, until the first run after the restore.
 	RestoredFrom int `json:"restored_from,omitempty"`
+	// Ahead is where the schedule had got to when the clock was set far back. At was then set to the
+	// present. IgnoredStart is the definition's Scheduled, if that was in the future too.
+	Ahead        time.Time `json:"ahead,omitzero"`
+	IgnoredStart time.Time `json:"ignored_start,omitzero"`
 }
 
 // LastTimeName returns the name of a flow's LastTime in the system shard.

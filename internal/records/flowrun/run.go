@@ -62,6 +62,11 @@ type Run struct {
 	Passed   bool              `json:"passed,omitempty"` // the next step's condition was true
 	Until    time.Time         `json:"until,omitzero"`   // the value of its WAIT UNTIL TIME
 
+	// Planned is when Next or NotBefore was computed. Restarted is when Since was found to be in the
+	// future. See flows/run_clock.go.
+	Planned   time.Time `json:"planned,omitzero"`
+	Restarted time.Time `json:"restarted,omitzero"`
+
 	Move     *VersionMove `json:"move,omitempty"`     // set by RETRY ... CURRENT VERSION
 	Restored *Restored    `json:"restored,omitempty"` // set by a restore
 

@@ -82,8 +82,8 @@ func (l Lock) SameTables(other Lock) bool {
 	return l.Namespace == other.Namespace && slices.Equal(l.Tables, other.Tables)
 }
 
-// LeftBehind reports whether the lock is too old to wait for.
-func (l Lock) LeftBehind(now time.Time) bool { return now.Sub(l.Since) > MaxAge }
+// LeftBehind reports whether the lock is too old to wait for, or dated as far ahead.
+func (l Lock) LeftBehind(now time.Time) bool { return now.Sub(l.Since).Abs() > MaxAge }
 
 // Err returns the retryable error of a write that met the lock. It names no table, since the caller
 // of a procedure may not know of it.

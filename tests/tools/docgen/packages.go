@@ -68,7 +68,7 @@ var subjects = map[string][]subject{
 		{"Stored SQL and records", "storedsql records"},
 		{"Identity, errors and privacy", "identity detail privacy"},
 		{"Networking", "outbound transport retry"},
-		{"Resources and health", "fair liveshare memory textcache doctor"},
+		{"Resources and health", "fair liveshare memory textcache futuretime doctor"},
 		{"Testing", "testkit testhook lint"},
 	},
 	"tests": {

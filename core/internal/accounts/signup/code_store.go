@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -110,7 +111,9 @@ func (s *Service) readSlot(email string) (current *codeSlot, err error) {
 		if err != nil {
 			return nil, err
 		}
-		c.Codes = slices.DeleteFunc(c.Codes, func(e storedCode) bool { return !now.Before(e.Expires) })
+		c.Codes = slices.DeleteFunc(c.Codes, func(e storedCode) bool {
+			return !now.Before(e.Expires) || futuretime.IsAhead(e.Expires.Add(-codeLifetime), now)
+		})
 		c.index = slices.IndexFunc(c.Codes, func(e storedCode) bool {
 			return hmac.Equal(e.Address, address)
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -211,7 +212,7 @@ func (x *emailIndex) dueMails(ctx context.Context, now time.Time, limit int) (
 	for _, mails := range x.mails {
 		pending += len(mails)
 		for _, m := range mails {
-			if !m.Due.After(now) {
+			if !m.Due.After(now) || futuretime.IsAhead(m.Due.Add(-longestMailDelay), now) {
 				due = append(due, m)
 			}
 		}

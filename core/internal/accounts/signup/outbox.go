@@ -42,6 +42,9 @@ const (
 
 var mailBackoff = retry.Backoff{Min: time.Second, Max: time.Minute}
 
+// longestMailDelay bounds how far ahead a mail is due, unless the clock was set back.
+var longestMailDelay = max(firstAttemptTime, 2*mailBackoff.Max)
+
 // mailRef identifies one request for a mail.
 type mailRef struct {
 	user   ident.UserID

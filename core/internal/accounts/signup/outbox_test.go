@@ -198,3 +198,20 @@ func TestService_ResetIsStoredBeforeItsResponse(t *testing.T) {
 		}
 	}
 }
+
+func TestService_MailsAndCodesFromWhenTheClockWasAhead(t *testing.T) {
+	t.Parallel()
+	var relay outage
+	w := open(t, "", func(o *engine.Options) { withGuests(o); relay.install(o) })
+	w.Run(root, "CREATE USER 'ben' WITH PASSWORD $1 EMAIL 'ben@example.com'", password)
+	w.advance(8 * time.Hour)
+	relay.over.Store(true)
+	code := w.newCode("kim@example.com")
+	relay.over.Store(false)
+	w.want("", w.requestReset("ben@example.com"))
+	testkit.Eventually(t, "a failed retry", func() bool { return w.DB.Signup().MailStats().FailedAttempts >= 2 })
+	w.advance(-8 * time.Hour)
+	relay.over.Store(true)
+	w.token("reset", "ben@example.com")
+	w.refusesCode("kim@example.com", code)
+}

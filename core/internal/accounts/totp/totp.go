@@ -19,6 +19,7 @@ import (
 	otp "github.com/pquerna/otp/totp"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -134,7 +135,8 @@ func matchStep(secret, code string, after int64, now time.Time) (int64, bool) {
 
 func checkWait(t *ddl.TOTP, now time.Time) error {
 	wait := time.Duration(t.RetryAt-now.Unix()) * time.Second
-	if wait <= 0 {
+	// A wrong clock makes every code wrong, so it often leaves a wait that began in the future.
+	if wait <= 0 || futuretime.IsAhead(time.Unix(t.RetryAt, 0).Add(-maxWait), now) {
 		return nil
 	}
 	err := fault.New(fault.AccountLocked, "too many wrong codes for this account's second factor; "+

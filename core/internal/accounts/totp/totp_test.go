@@ -71,6 +71,20 @@ func TestUse_waitsGrow(t *testing.T) {
 	}
 }
 
+func TestUse_waitFromWhenTheClockWasAhead(t *testing.T) {
+	t.Parallel()
+	state := confirmed()
+	for range 5 {
+		state = totp.Use(state, rfcCode, rfcTime.Add(8*time.Hour)).Next
+	}
+	if o := totp.Use(state, "wrong", rfcTime); o.Wait != time.Minute {
+		t.Errorf("another wrong code: %+v", o)
+	}
+	if err := totp.Use(state, rfcCode, rfcTime).Refusal; err != nil {
+		t.Errorf("the right code: %v", err)
+	}
+}
+
 func TestBegin(t *testing.T) {
 	t.Parallel()
 	next, uri, err := totp.Begin(confirmed(), "app.example", "a:b/c?d &", rfcTime)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 )
 
 // maxKeys bounds the keys that Buckets tracks. It forgets the least recently used ones.
@@ -42,7 +43,7 @@ func (r *Buckets) Take(key, events string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	full, _ := r.fullAt.Get(hash)
-	if full.Before(now) {
+	if full.Before(now) || futuretime.IsAhead(full.Add(-r.period), now) {
 		full = now
 	}
 	full = full.Add(r.interval)

@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -103,12 +104,12 @@ func (j *Jobs) StartDue(ctx context.Context) error {
 			continue
 		}
 		due := known[key]
-		if !j.Now().Before(due) {
+		if !j.Now().Before(due) || futuretime.IsAhead(due.Add(-longestPause(t)), j.Now()) {
 			all, err := records()
 			if err != nil {
 				return err
 			}
-			due = nextRun(t, all)
+			due = nextRun(t, all, j.Now())
 		}
 		if j.notBefore[key] = due; j.Now().Before(due) {
 			continue
@@ -122,15 +123,20 @@ func (j *Jobs) StartDue(ctx context.Context) error {
 	return nil
 }
 
+// longestPause returns the time between a table's completed jobs.
+func longestPause(t *ddl.Table) time.Duration { return min(t.Retain/10, maxInterval) }
+
 // nextRun returns when a table's next job is due, given all jobs from oldest to newest.
-func nextRun(t *ddl.Table, all []job.Record) time.Time {
+func nextRun(t *ddl.Table, all []job.Record, now time.Time) time.Time {
 	for _, last := range slices.Backward(all) {
 		switch {
 		case last.Kind != Kind || last.TableID != t.ID:
 		case last.Params[paramRule] != ruleOf(t), last.Params[paramVersion] != versionOf(t):
 			return time.Time{}
+		case futuretime.IsAhead(last.Created, now), futuretime.IsAhead(last.Finished, now):
+			return time.Time{}
 		case last.State == job.Completed:
-			return last.Created.Add(min(t.Retain/10, maxInterval))
+			return last.Created.Add(longestPause(t))
 		default:
 			return last.Finished.Add(min(t.Retain/10, maxRetryInterval))
 		}

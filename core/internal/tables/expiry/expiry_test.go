@@ -119,6 +119,17 @@ func TestRetain_allOwnersHotAndCold(t *testing.T) {
 	}
 }
 
+func TestRetain_continuesAfterTheClockWasAhead(t *testing.T) {
+	s := start(t)
+	s.Run(root, "CREATE TABLE app.t (id INT PRIMARY KEY, at DATETIME) WITH"+retain)
+	s.move(40 * 24 * time.Hour)
+	s.expire(1)
+	s.move(-40 * 24 * time.Hour)
+	s.Run(alice, "INSERT INTO app.t VALUES (1, '2020-01-01'), (2, NOW())")
+	s.expire(2)
+	s.Want(alice, "2", "SELECT id FROM app.t")
+}
+
 func TestRetain_everyKindOfKey(t *testing.T) {
 	s := start(t)
 	keys := [][2]string{{"BIGINT UNSIGNED", "18446744073709551615"}, {"DECIMAL(30, 2)", "1234567890123456789012.25"},
