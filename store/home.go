@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // The files of a data directory. See docs/format/datadir.md.
@@ -275,10 +276,7 @@ func (h *home) draft(opts Options) error {
 	// What an unfinished start left holds nothing.
 	err := os.RemoveAll(h.engineDir())
 	if err == nil {
-		err = os.Mkdir(h.engineDir(), 0o700)
-	}
-	if err == nil {
-		err = syncDir(h.dir)
+		err = durable.MkdirAll(h.engineDir(), 0o700)
 	}
 	return EngineFault(err, false, "create the data directory")
 }
@@ -307,10 +305,7 @@ func (h *home) finish() error {
 			return err
 		}
 	}
-	err := os.Rename(filepath.Join(h.dir, draftFile), filepath.Join(h.dir, labelFile))
-	if err == nil {
-		err = syncDir(h.dir)
-	}
+	err := durable.Rename(filepath.Join(h.dir, draftFile), filepath.Join(h.dir, labelFile))
 	return EngineFault(err, false, "finish creating the data directory")
 }
 
@@ -338,12 +333,4 @@ func writeSynced(name string, content []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -11,12 +11,13 @@ import (
 	"syscall"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // lockDir makes dir when it is missing, and takes its lock, which the system
 // gives back when the process ends in whatever way. It does not wait.
 func lockDir(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.InvalidParameter, err, "can't create the data directory %s",
 			dir)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // The last nodes of a cluster to stop have no majority to store their counts with. They leave them
@@ -62,7 +62,7 @@ func (l *Log) savePending() error {
 	case l.pendingPath == "":
 		l.Logger.Warn("the last entries of the audit log may be lost")
 	default:
-		err = atomicfile.Write(l.pendingPath, raw)
+		err = durable.WriteFile(l.pendingPath, raw)
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "save the last entries of the audit log")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // Folders of a data directory: what a node has of its cluster, and where that goes as a
@@ -28,7 +29,7 @@ func RemoveLog(dir string) error {
 	lost := filepath.Join(dir, lostFolder)
 	_, err := os.Stat(filepath.Join(dir, folder))
 	if err == nil {
-		err = os.Rename(filepath.Join(dir, folder), lost)
+		err = durable.Rename(filepath.Join(dir, folder), lost)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fault.Wrap(fault.Internal, err, "move the old cluster's Raft log aside")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // RecordFile is the file of a data directory that says to which cluster it belongs.
@@ -120,7 +120,7 @@ func (r Record) write(dir string) error {
 	r.Format = recordVersion
 	raw, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
-		err = atomicfile.Write(filepath.Join(dir, RecordFile), append(raw, '\n'))
+		err = durable.WriteFile(filepath.Join(dir, RecordFile), append(raw, '\n'))
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "write %s", filepath.Join(dir, RecordFile))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // Raft is safe only while no node forgets an entry or a vote. A node on an older copy of its disk
@@ -93,10 +93,10 @@ func (s *standing) save(now int64) error {
 	}
 	raw, err := json.Marshal(next)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(s.path), 0o700)
+		err = durable.MkdirAll(filepath.Dir(s.path), 0o700)
 	}
 	if err == nil {
-		err = atomicfile.Write(s.path, append(raw, '\n'))
+		err = durable.WriteFile(s.path, append(raw, '\n'))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

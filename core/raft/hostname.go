@@ -11,7 +11,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // dragonboat stores its files in a folder named after the host, and refuses to open
@@ -45,7 +45,7 @@ func renameHost(dir, host string) error {
 		return nil
 	}
 	old, now := filepath.Join(dir, label.Hostname), filepath.Join(dir, host)
-	err = os.Rename(old, now)
+	err = durable.Rename(old, now)
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = os.Stat(now) // an earlier attempt may have crashed after the rename
 	}
@@ -55,7 +55,7 @@ func renameHost(dir, host string) error {
 	label.Hostname = host
 	body, err := label.Marshal()
 	if err == nil {
-		err = atomicfile.Write(path, append(sumOfLabel(body), body...))
+		err = durable.WriteFile(path, append(sumOfLabel(body), body...))
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "write the label of the Raft log")

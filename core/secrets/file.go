@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // inFile reads a secret from a file of dir, and makes it when it is not there. Without
@@ -31,7 +32,7 @@ func inFile(dir, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := writeDurably(path, fresh+"\n"); err != nil {
+	if err := durable.WriteFile(path, []byte(fresh+"\n")); err != nil {
 		return "", fault.Wrap(fault.Internal, err, "write %s", path)
 	}
 	return fresh, nil
@@ -43,21 +44,4 @@ func random() (string, error) {
 		return "", fmt.Errorf("generate a secret: %w", err)
 	}
 	return base64.RawURLEncoding.EncodeToString(b), nil
-}
-
-// writeDurably writes a file that only its owner reads, so that it is there
-// whole or not at all.
-func writeDurably(path, content string) (err error) {
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+".tmp", path)
 }

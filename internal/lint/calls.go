@@ -77,6 +77,31 @@ func noTokenScans(f *File) []Finding {
 	return found
 }
 
+// durableCalls maps functions of package os to their replacements in internal/disk/durable.
+var durableCalls = map[string]string{
+	"Mkdir": "MkdirAll", "MkdirAll": "MkdirAll", "WriteFile": "WriteFile", "Rename": "Rename",
+}
+
+// volatileWriters are the folders that may call those functions, each with its reason.
+var volatileWriters = map[string]string{
+	"internal/disk/durable": "adds the syncs",
+	"packaging/dist":        "builds archives, which can be built again",
+	"server/logfile":        "does not sync the log either",
+}
+
+func durableNames(f *File) (found []Finding) {
+	if forTests(f) || f.Module == "cli" || strings.HasPrefix(f.Path, "internal/testkit/") ||
+		volatileWriters[f.Dir()] != "" {
+		return nil
+	}
+	f.uses("os", func(name string, line int) {
+		if use := durableCalls[name]; use != "" {
+			found = append(found, f.at(line, "os."+name+" does not sync; use durable."+use))
+		}
+	})
+	return found
+}
+
 func noPrint(f *File) []Finding {
 	if forTests(f) || f.Module == "cli" || isCommand(f) {
 		return nil

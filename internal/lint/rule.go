@@ -19,6 +19,8 @@ func Rules() []Rule {
 		{"no-sleep-in-tests", "a test waits for a state, not for time", perFile(noSleep)},
 		{"context-comes-in", "only main and tests make a root context", perFile(contextComesIn)},
 		{"no-print", "libraries log or return, they do not print", perFile(noPrint)},
+		{"durable-names", "a new name survives a power loss only if its folder is synced",
+			perFile(durableNames)},
 		{"no-loose-ends", "what is left to do stands in docs/internals/roadmap.md", perFile(noLooseEnds)},
 		{"package-comment", "each package says what it is", packageComment},
 		{"exported-doc", "each exported name has a sentence", perFile(exportedDoc)},

@@ -43,6 +43,8 @@ func TestRules_seeWhatBreaksThem(t *testing.T) {
 		{"no-print", "core/a/a.go",
 			"import \"fmt\"\nfunc f() { fmt.Println() }", "import \"fmt\"\nvar _ = fmt.Sprint(1)"},
 		{"no-print", "core/a/a.go", "func f() { println() }", "func f() {}"},
+		{"durable-names", "core/a/a.go",
+			"import \"os\"\nvar _ = os.MkdirAll(\"a\", 0o700)", "import \"os\"\nvar _ = os.Remove(\"a\")"},
 		{"no-loose-ends", "core/a/a.go",
 			"// TO" + "DO: later.\nvar x int", "// TO" + "DO: see docs/internals/roadmap.md, Flows.\nvar x int"},
 		{"package-comment", "core/a/a.go", `var x int`, ``},

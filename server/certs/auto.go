@@ -43,6 +43,7 @@ type Auto struct {
 	authority *authority
 	manager   *autocert.Manager
 	retry     chan struct{}
+	saving    sync.Mutex // held while a file is written
 
 	mu       sync.RWMutex
 	certs    map[string]*tls.Certificate // by domain in its ASCII form

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/crypto/acme/autocert"
+
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // autocert renews a certificate on a timer of its own, discards the error of a failed attempt,
@@ -61,9 +64,14 @@ type reportingCache struct {
 	auto *Auto
 }
 
-// Put implements autocert.Cache.
-func (c reportingCache) Put(ctx context.Context, key string, data []byte) error {
-	err := c.Cache.Put(ctx, key, data)
+// Put implements autocert.Cache. Unlike autocert.DirCache, it syncs the file and its folder.
+func (c reportingCache) Put(_ context.Context, key string, data []byte) error {
+	c.auto.saving.Lock() // a renewal may save a key while a handshake does
+	err := durable.MkdirAll(c.auto.opts.Folder, 0o700)
+	if err == nil {
+		err = durable.WriteFile(filepath.Join(c.auto.opts.Folder, filepath.Clean("/"+key)), data)
+	}
+	c.auto.saving.Unlock()
 	if err != nil {
 		c.auto.authority.record(err.Error())
 		c.auto.opts.Logger.Error("can't write to the certificate directory of tls.auto; check "+

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 )
 
 // draftPrefix begins the names of files that are being written. They lie in the
@@ -57,7 +58,7 @@ func OpenFolder(dir string) (Bucket, error) {
 }
 
 func openFolder(dir string) (*folder, error) {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
+	if err := durable.MkdirAll(dir, 0o750); err != nil {
 		return nil, fileFault(err, "create the folder %s", dir)
 	}
 	f := newFolder(dir)

@@ -38,8 +38,7 @@ var subjects = map[string][]subject{
 	},
 	"live": {{"Packages", "."}},
 	"core": {
-		{"Opening a database", "engine backend internal/wiring internal/enginetest internal/upgrade " +
-			"internal/atomicfile"},
+		{"Opening a database", "engine backend internal/wiring internal/enginetest internal/upgrade"},
 		{"Requests", "exec session reading bound internal/request"},
 		{"Statements", "statement"},
 		{"The write path", "commit command replica apply feed"},
@@ -68,7 +67,8 @@ var subjects = map[string][]subject{
 		{"Stored SQL and records", "storedsql records"},
 		{"Identity, errors and privacy", "identity detail privacy"},
 		{"Networking", "outbound transport retry"},
-		{"Resources and health", "fair liveshare memory textcache futuretime doctor"},
+		{"Resources and health", "fair liveshare memory textcache disk doctor"},
+		{"Time", "futuretime"},
 		{"Testing", "testkit testhook lint"},
 	},
 	"tests": {
