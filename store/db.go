@@ -41,6 +41,9 @@ type Options struct {
 	// CloseWait is how long Close waits for views to be released. The default is 10
 	// seconds.
 	CloseWait time.Duration
+	// Failed, if not nil, is called with the error after which the DB rejects all writes. It must
+	// not block or use the DB.
+	Failed func(error)
 }
 
 // DB is an open store: the partitions of one data directory. It is safe for concurrent
@@ -281,10 +284,14 @@ func (d *DB) sync(wanted bool) error {
 	return nil
 }
 
+// fail rejects all further writes. The code is retryable, because a restarted server can tell from
+// a request's id whether the write that failed is on disk.
 func (d *DB) fail(err error) error {
-	d.failed.CompareAndSwap(nil,
-		fault.Wrap(fault.Internal, err,
-			"the store rejects all writes after a failed write; restart the server"))
+	f := fault.Wrap(fault.StorageUnavailable, err,
+		"the store rejects all writes after a failed write; try again after the server's restart")
+	if d.failed.CompareAndSwap(nil, f) && d.opts.Failed != nil {
+		d.opts.Failed(err)
+	}
 	return d.failure()
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 )
 
 // reserveFile is the file in a data directory that keeps room on its disk.
@@ -63,6 +64,7 @@ type Disk struct {
 	dir     string
 	opts    DiskOptions
 	measure func(dir string) (free, total int64, err error)
+	health  *diskhealth.Monitor
 
 	looked atomic.Int64 // when, in nanoseconds of the wall clock
 	closed chan struct{}
@@ -83,6 +85,7 @@ type Disk struct {
 // OpenDisk returns a Disk for the file system that holds dir. The directory must exist.
 func OpenDisk(dir string, o DiskOptions) (*Disk, error) {
 	d := &Disk{dir: dir, opts: o.withDefaults(), measure: diskRoom, closed: make(chan struct{})}
+	d.health = diskhealth.New(d.opts.Logger)
 	_, total, err := d.measure(dir)
 	if err != nil {
 		return nil, EngineFault(err, false, "check free space in the data directory")
@@ -108,6 +111,15 @@ func OpenDisk(dir string, o DiskOptions) (*Disk, error) {
 }
 
 func (d *Disk) file() string { return filepath.Join(d.dir, reserveFile) }
+
+// Health returns the monitor to which the engines on this disk report failures and stalls, or nil
+// if d is nil. It is for the engine; programs don't need it.
+func (d *Disk) Health() *diskhealth.Monitor {
+	if d == nil {
+		return nil
+	}
+	return d.health
+}
 
 // Total returns the size of the disk in bytes.
 func (d *Disk) Total() int64 { return d.total }

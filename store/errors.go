@@ -1,10 +1,8 @@
 package store
 
 import (
-	"errors"
-	"syscall"
-
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 )
 
 // EngineFault converts a backend's error to a *fault.Error. The code is STORAGE_FULL if
@@ -14,7 +12,7 @@ func EngineFault(err error, corrupt bool, what string) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
+	case diskhealth.IsFull(err):
 		return fault.Wrap(fault.StorageFull, err, "%s: the disk is full; free space and restart", what)
 	case corrupt:
 		return fault.Wrap(fault.Corruption, err,

@@ -122,23 +122,23 @@ func TestDB_FailedSyncFailsWhatIsBehind(t *testing.T) {
 	second := start(b.Wait)
 	(<-g.gate.Syncs) <- errors.New("the disk is gone")
 	(<-g.gate.Syncs) <- nil
-	if err := a.Wait(); !fault.Is(err, fault.Internal) {
+	if err := a.Wait(); !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("the batch whose sync failed: %v", err)
 	}
-	if err := <-second; !fault.Is(err, fault.Internal) {
+	if err := <-second; !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("the batch behind it: %v", err)
 	}
 	g.shows("readers", g.db.View(), "")
 	g.shows("who comes next", b.View(), "")
 	var more store.Batch
 	more.Put(g.part, []byte("b"), nil)
-	if _, err := g.db.CommitAsync(&more, true); !fault.Is(err, fault.Internal) {
+	if _, err := g.db.CommitAsync(&more, true); !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("a pending batch after the failure: %v", err)
 	}
-	if err := g.db.Commit(&more, true); !fault.Is(err, fault.Internal) {
+	if err := g.db.Commit(&more, true); !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("a commit after the failure: %v", err)
 	}
-	if _, err := g.db.CreatePartition("q"); !fault.Is(err, fault.Internal) {
+	if _, err := g.db.CreatePartition("q"); !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("a partition after the failure: %v", err)
 	}
 	if n := g.db.OpenViews(); n != 1 {

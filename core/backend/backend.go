@@ -62,6 +62,11 @@ func Open(dir string, o Options) (s Store, err error) {
 			e, s.Disk, s.Room, err = o.open(dir)
 			return e, err
 		},
+		Failed: func(err error) {
+			if s.Disk != nil { // Redis has its own alarm
+				s.Disk.Health().Fail(err)
+			}
+		},
 	})
 	return s, err
 }
@@ -79,7 +84,8 @@ func (o *Options) open(dir string) (store.Engine, *store.Disk, Room, error) {
 			return nil, nil, nil, err
 		}
 		e, err := pebblekv.Opener(pebblekv.Options{
-			CacheBytes: o.CacheBytes, Disk: disk, DiscardDamagedLog: o.DiscardDamagedLog,
+			CacheBytes: o.CacheBytes, Disk: disk, Log: o.Logger,
+			DiscardDamagedLog: o.DiscardDamagedLog,
 		})(dir)
 		return e, disk, disk, err
 	}
@@ -94,8 +100,7 @@ const (
 )
 
 // Watch looks at the room on the disk until ctx ends. In a cluster it warns before the last
-// room is gone: the Raft log goes on taking what other nodes send, and can't say any more why
-// it ends the process.
+// room is gone: the Raft log goes on taking what other nodes send, and then waits for space.
 func (o *Options) Watch(ctx context.Context, disk *store.Disk, inCluster bool) {
 	every := diskEvery
 	if o.Engine == Badger {
@@ -104,8 +109,8 @@ func (o *Options) Watch(ctx context.Context, disk *store.Disk, inCluster bool) {
 	var stuck func()
 	if inCluster {
 		stuck = func() {
-			o.Logger.Error("this node will exit if its Raft log runs out of disk space; free " +
-				"some space, and restart the node if it has exited: it will catch up automatically")
+			o.Logger.Error("this node stops replicating when its Raft log runs out of disk space; " +
+				"free some space, and it will catch up automatically")
 		}
 	}
 	disk.Watch(ctx, every, stuck)

@@ -37,7 +37,8 @@ func (o *Options) openLarge(dir string) (store.Engine, *store.Disk, Room, error)
 			return nil, nil, nil, err
 		}
 		e, err := badgerkv.Opener(badgerkv.Options{
-			CacheBytes: o.CacheBytes, Disk: disk, DiscardDamagedLog: o.DiscardDamagedLog,
+			CacheBytes: o.CacheBytes, Disk: disk, Log: o.Logger,
+			DiscardDamagedLog: o.DiscardDamagedLog,
 		})(dir)
 		return e, disk, disk, err
 	}

@@ -95,6 +95,7 @@ type Spread = figures.Spread
 //   - [Engine.Execute] streams large results, and runs batches and transactions.
 //   - [Engine.NewSession] keeps a transaction open across calls of Execute.
 //   - [Engine.Subscribe] runs a live query with pages and cursors.
+//   - [Engine.Health] reports a broken or hanging disk.
 //   - [Engine.Close] waits for the engine's goroutines, and releases the data directory, which
 //     only one process at a time can open.
 //
@@ -105,6 +106,7 @@ type Engine struct {
 
 	// Each subject declares and opens its services in its own file.
 	storeServices
+	healthServices
 	clusterServices
 	accountServices
 	groupServices
@@ -162,6 +164,7 @@ func (e *Engine) start() error {
 		defer cancel()
 	}
 	for _, open := range []func(context.Context) error{
+		e.openHealth,
 		e.openSelf, e.openLog, e.openTables, e.openAuth, e.openNodes, e.openStorages, e.openCold,
 		e.openRemoteShards, e.openSplits, e.openGroups, e.openSignup, e.openFlushes, e.openOwnerJobs,
 		e.openJobs, e.openLimits, e.openWebhooks, e.openModels, e.openPush,

@@ -63,10 +63,13 @@ func (e *Engine) Figures() (all []Figure) {
 // Spreads returns histograms of the durations of statements, commits and disk syncs.
 func (e *Engine) Spreads() []Spread { return e.figures.Spreads() }
 
-// Alarms returns the current problems that need an operator's attention. The alarm for
-// a full store has an empty storage id.
+// Alarms returns the current problems that need an operator's attention. The alarms of
+// the store and its disk have an empty storage id.
 func (e *Engine) Alarms() []storage.Alarm {
 	alarms := e.storages.Alarms()
+	if a := e.diskAlarm(); a != nil {
+		return append(alarms, *a) // measuring the free space could hang too
+	}
 	if why, since := e.room.Full(); why != nil {
 		alarms = append(alarms, storage.Alarm{Code: why.Code, Message: why.Message, Since: since})
 	}

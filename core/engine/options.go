@@ -40,7 +40,7 @@ const (
 )
 
 // Options configures [Open]. The zero value opens a durable, standalone database on Pebble.
-// Most programs need at most the first four fields; the others are the settings of the server.
+// Most programs need at most the first five fields; the others are the settings of the server.
 type Options struct {
 	// Storage is the storage engine. The default is Pebble.
 	Storage Storage
@@ -52,6 +52,10 @@ type Options struct {
 	// SyncInterval controls durability. If it is 0, a write is on disk before it is acknowledged.
 	// Otherwise writes are synced at this interval, and a crash can lose the last interval.
 	SyncInterval time.Duration
+	// Failed, if not nil, is called once if the engine can't continue: a write or sync of its disk
+	// has failed, the store's background work keeps failing, or a node has lost data. All writes
+	// then fail. The engine never ends the process; close it and exit. Failed must not block.
+	Failed func(error)
 
 	// Shards is the number of user shards. It is fixed when the directory is created. The
 	// default for a new directory is 10.
@@ -232,8 +236,7 @@ type Cluster struct {
 	// this node sends any greeting.
 	Met func(*cluster.Member)
 
-	// Failed, if not nil, is called once if the node can't continue because its store no longer
-	// accepts writes or has lost data. The process should then exit. Failed must not block.
+	// Failed, if not nil, is called together with Options.Failed.
 	Failed func(error)
 
 	// Reads is the newest command format that this node accepts. The default is the newest that

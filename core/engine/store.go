@@ -91,6 +91,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 		},
 	}, func(o replica.GroupOptions) (member.Log, error) {
 		ctx := nodenet.With(ctx, nodenet.Of(e.opts.Cluster.Credentials))
+		o.Disk = e.disk
 		log, err := backend.OpenGroups(ctx, e.db, e.machine, e.clock, o)
 		e.log = log
 		return log, err

@@ -24,6 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -105,6 +106,7 @@ type Log struct {
 	run         uint64 // grows with each start of the node, to keep the ids of entries unique
 	node        store.Partition
 	host        *dragonboat.NodeHost
+	disk        *logDisk
 	groups      atomic.Pointer[[]*group] // by shard
 	coordinator *replica.Coordinator
 
@@ -169,17 +171,46 @@ func Open(
 		return nil, err
 	}
 	ck.Observe(m.Last())
-	if err := r.openHost(); err != nil {
-		return nil, err
+	dir, err := filepath.Abs(opts.Dir)
+	if err != nil {
+		return nil, fault.Wrap(fault.InvalidParameter, err, "resolve the Raft log directory")
 	}
-	r.applier.wg.Go(r.applyLoop)
-	r.wg.Go(r.leaderLoop)
-	r.startCompacting()
-	if err := r.startGroups(ctx); err != nil {
-		_ = r.Close() // the error from startGroups matters more
+	r.disk = &logDisk{dir: dir, space: opts.Disk, blocked: make(chan struct{}),
+		health: cmp.Or(opts.Disk.Health(), diskhealth.New(opts.Logger))}
+	logDisks.Store(dir, r.disk)
+	// A start that waits for disk space must end with ctx.
+	stopWaiting := context.AfterFunc(ctx, opts.Disk.Close)
+	defer stopWaiting()
+	if err := r.disk.unlessHalted(func() error { return r.startHost(ctx) }); err != nil {
+		logDisks.CompareAndDelete(dir, r.disk)
 		return nil, err
 	}
 	return r, nil
+}
+
+// startHost starts dragonboat, the log's goroutines and the replicas.
+func (r *Log) startHost(ctx context.Context) error {
+	if err := r.openHost(); err != nil {
+		return err
+	}
+	r.applier.wg.Go(r.applyLoop)
+	r.wg.Go(r.leaderLoop)
+	r.wg.Go(r.failWithDisk)
+	r.startCompacting()
+	if err := r.startGroups(ctx); err != nil {
+		_ = r.Close() // the error from startGroups matters more
+		return err
+	}
+	return nil
+}
+
+// failWithDisk fails the node as soon as its store or its log fails, even if it is idle.
+func (r *Log) failWithDisk() {
+	select {
+	case <-r.disk.health.Failed():
+		r.fail(r.disk.health.Err())
+	case <-r.closing:
+	}
 }
 
 // keyRun is the store key of Log.run (8 bytes), a number that grows with each start of the node.
@@ -209,10 +240,7 @@ func (r *Log) nextRun() error {
 func (r *Log) openHost() error {
 	useLogger(r.opts.Logger)
 	renewFiles()
-	dir, err := filepath.Abs(r.opts.Dir)
-	if err != nil {
-		return fault.Wrap(fault.InvalidParameter, err, "resolve the Raft log directory")
-	}
+	dir := r.disk.dir
 	host, err := os.Hostname()
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "get the host name")
@@ -297,31 +325,33 @@ func (r *Log) goUnlessClosed(f func()) bool {
 // Close implements replica.Log. Queued commands are still proposed, and either
 // apply or fail with NO_QUORUM. If the node has failed, Close returns the cause.
 func (r *Log) Close() error {
-	r.once.Do(func() {
-		close(r.refusing) // first, because a blocked enqueue holds closeMu, which is needed below
-		r.closeMu.Lock()
-		r.closed = true
-		r.closeMu.Unlock()
-		r.groupsMu.Lock()
-		r.groupsClosed = true
-		r.groupsMu.Unlock()
-		close(r.closing)
-		r.wg.Wait()
-		r.replicasMu.Lock()
-		r.replicasClosed = true
-		r.replicasMu.Unlock()
-		if r.failed.Load() == nil {
-			r.handOver()
-		}
-		r.host.Close()
-		close(r.applyRequests)
-		r.applier.wg.Wait()
-		r.marks.close()
-		if f := r.failed.Load(); f != nil {
-			r.closeErr = f
-			return
-		}
-		r.closeErr = r.db.Sync()
-	})
+	r.once.Do(func() { r.closeErr = r.disk.unlessHalted(r.close) })
 	return r.closeErr
+}
+
+func (r *Log) close() error {
+	close(r.refusing) // first, because a blocked enqueue holds closeMu, which is needed below
+	r.closeMu.Lock()
+	r.closed = true
+	r.closeMu.Unlock()
+	r.groupsMu.Lock()
+	r.groupsClosed = true
+	r.groupsMu.Unlock()
+	close(r.closing)
+	r.wg.Wait()
+	r.replicasMu.Lock()
+	r.replicasClosed = true
+	r.replicasMu.Unlock()
+	if r.failed.Load() == nil {
+		r.handOver()
+	}
+	r.host.Close()
+	logDisks.CompareAndDelete(r.disk.dir, r.disk)
+	close(r.applyRequests)
+	r.applier.wg.Wait()
+	r.marks.close()
+	if f := r.failed.Load(); f != nil {
+		return f
+	}
+	return r.db.Sync()
 }

@@ -70,8 +70,10 @@ func (r raftLogger) limited(log func(string, ...any), format string, args []any)
 	log(library, r.about(), text, lazyMessage{format, args})
 }
 
-// Panicf logs the message and panics, as dragonboat expects after a fatal error.
+// Panicf logs the message and panics, as dragonboat expects after a fatal error. After an error of
+// the disk, it blocks instead; see logDisk.
 func (r raftLogger) Panicf(format string, args ...any) {
+	haltOnFileError(args)
 	libraryLogger.Load().Error(library, r.about(), text, lazyMessage{format, args})
 	panic(fmt.Sprintf(format, args...))
 }

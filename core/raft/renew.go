@@ -42,8 +42,10 @@ func (f renewedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 }
 
 // renewFiles wraps the file system of every dragonboat started afterwards, so that Renew can delete
-// old write-ahead logs, and so that their synced lengths are recorded.
-var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{markedFiles{vfs.Default}} })
+// old write-ahead logs, their synced lengths are recorded, and failures are reported.
+var renewFiles = sync.OnceFunc(func() {
+	vfs.Default = monitoredFiles{renewedFiles{markedFiles{vfs.Default}}}
+})
 
 // Reached returns, for each shard on this node, an applied Raft index that is past
 // all acknowledged writes, for use with Renew. It first appends a no-op to each

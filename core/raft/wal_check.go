@@ -13,6 +13,7 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 
 	"github.com/kalamdb/kalamdb-go/internal/records/wal"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 )
 
 // dragonboat stores the Raft log in an older Pebble, which treats any damage in its
@@ -86,16 +87,20 @@ type markedLog struct {
 	marks   *os.File
 	marker  wal.Marker
 	written int64
+	cache   failpoint.DiskCache
 }
 
 func (f *markedLog) Write(p []byte) (int, error) {
-	n, err := f.File.Write(p)
+	n, err := f.cache.Write(f.File, p)
 	f.written += int64(n)
 	return n, err
 }
 
 func (f *markedLog) Sync() error {
-	err := f.File.Sync()
+	err := f.cache.Flush(f.File)
+	if err == nil {
+		err = f.File.Sync()
+	}
 	if err == nil {
 		f.marker.Synced(f.written)
 	}

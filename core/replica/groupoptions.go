@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // GroupOptions configure raft.Log, the log of a cluster node.
@@ -63,6 +64,9 @@ type GroupOptions struct {
 	// OnLost is called when a shard becomes unreadable on this node, before its
 	// data is deleted or replaced. It must not block.
 	OnLost func(s ident.ShardID)
+	// Disk is the disk of Dir. It gets the log's failures and stalls, and frees space for it. If it
+	// is nil, a full disk fails the log.
+	Disk *store.Disk
 	// OnFailed is called once if the node can no longer apply the log. The process should exit.
 	OnFailed func(error)
 	// OnLostEntries is called before OnFailed if the log lacks entries that it had acknowledged.

@@ -309,6 +309,7 @@ func (l *Local) syncLoop() {
 				l.opts.Logger.Error(
 					"failed to sync the store; a crash may lose the writes since the last sync",
 					"error", err)
+				return // the store accepts no more syncs
 			}
 			l.stats.syncs.Add(1)
 		case <-l.closing:

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/disk/durable"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
@@ -133,7 +134,7 @@ func (k *Keeper) Unshare(ctx context.Context) error {
 			continue
 		}
 		path := filepath.Join(k.Dir, name)
-		if err := writeDurably(path, text+"\n"); err != nil {
+		if err := durable.WriteFile(path, []byte(text+"\n")); err != nil {
 			return fault.Wrap(fault.Internal, err, "write %s", path)
 		}
 		if err := k.Tables.Write(ctx, catalog.KeptSecrets.Delete(name, seq)); err != nil {

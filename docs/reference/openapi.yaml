@@ -2026,6 +2026,7 @@ components:
         cut_off: {type: boolean, description: The responding node is cut off from its cluster.}
         stalled: {type: array, items: {$ref: "#/components/schemas/StalledReplica"}}
         broken_links: {type: array, items: {$ref: "#/components/schemas/BrokenLink"}}
+        disk_stalled: {type: boolean, description: A write or sync of the data directory's disk hangs.}
         root_password_file: {type: string, description: Only for callers on the same host.}
         alarms:
           type: array

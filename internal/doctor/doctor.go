@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
@@ -66,6 +67,11 @@ var (
 // Examine runs all checks. One that can't be done is a finding, too, so the only error is that of
 // ctx.
 func Examine(ctx context.Context, s *Server) (*Report, error) {
+	for _, a := range s.Alarms {
+		if a.Code == diskhealth.AlarmStalled {
+			return StalledDisk(a.Message), nil
+		}
+	}
 	// They run at once because without a quorum each of them waits for its timeout.
 	found, errs := make([][]Finding, len(checks)), make([]error, len(checks))
 	var wg sync.WaitGroup

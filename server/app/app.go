@@ -143,9 +143,8 @@ func Run(ctx context.Context, opts Options) (err error) {
 		case err = <-served:
 			served <- err
 			log.Error("stopped serving", "error", err)
-		case failed = <-s.node.failure():
-			log.Error("this node has failed; stopping it so that the others can continue",
-				"error", failed)
+		case failed = <-s.failed:
+			log.Error("the server can't continue and is stopping", "error", failed)
 		}
 	}
 	return errors.Join(failed, s.shutDown(life, end, opts.Force), ignoreClosed(<-served))
@@ -184,7 +183,7 @@ func newServer(
 	}
 	listener := connlimit.New(l, connections)
 	s := &server{
-		log: log, config: c, build: opts.Build,
+		log: log, config: c, build: opts.Build, failed: make(chan error, 1),
 		listener: listener, https: secure, mysqlPort: mysqlPort,
 		api: httpapi.New(httpapi.Options{
 			Logger: log, IncludeTook: c.API.IncludeTook,
@@ -229,6 +228,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		return err
 	}
 	engineOpts.Signup, engineOpts.Deny = signup, s.config.Signup.Deny
+	engineOpts.Failed = func(err error) { s.failed <- err } // called once
 	engineOpts.MySQLExact = s.config.MySQL.Exact
 	if engineOpts.Shards == 0 && engineOpts.Cluster != nil {
 		engineOpts.Shards, err = chooseShards(s.requests, dataDir(s.config), engineOpts.Cluster, s.log)

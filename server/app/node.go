@@ -40,7 +40,6 @@ type node struct {
 	member      atomic.Pointer[cluster.Member] // nil until the data directory is open
 	db          atomic.Pointer[engine.Engine]  // nil until it is open
 	served      chan error
-	failed      chan error // gets why this node can't go on
 }
 
 // openNode takes the address for other nodes and serves them; nil for a server alone.
@@ -52,7 +51,7 @@ func openNode(
 		return nil, nil
 	}
 	n := &node{
-		served: make(chan error, 1), failed: make(chan error, 1), atOnce: c.Limits.RequestsInFlight,
+		served: make(chan error, 1), atOnce: c.Limits.RequestsInFlight,
 	}
 	if err := n.identify(&c.Cluster); err != nil {
 		return nil, err
@@ -173,7 +172,6 @@ func (n *node) engine(c *config.Cluster, release string, stop <-chan struct{}) *
 		ForwardTimeout: c.ForwardTimeout,
 		RequestsAtOnce: n.atOnce,
 		Greet:          n.clients.Greet, Met: func(m *cluster.Member) { n.member.Store(m) },
-		Failed: func(err error) { n.failed <- err }, // once
 	}
 }
 
@@ -183,15 +181,6 @@ func (n *node) reload() error {
 		return nil
 	}
 	return n.credentials.Reload()
-}
-
-// failure gets why the process is to end: what this node would answer is not what
-// the others do. It never does for a server alone.
-func (n *node) failure() <-chan error {
-	if n == nil {
-		return nil
-	}
-	return n.failed
 }
 
 // stop takes no more requests of other nodes and waits for those that run until ctx

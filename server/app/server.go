@@ -39,6 +39,7 @@ type server struct {
 
 	db      *engine.Engine // nil until open
 	sockets *ws.Server     // nil until open
+	failed  chan error     // gets the reason why the engine can't continue
 
 	mysqlPort net.Listener  // nil if MySQL clients are not served
 	mysql     *mysql.Server // nil until open, and without mysqlPort

@@ -56,7 +56,8 @@ func (a *API) doctor(x *exchange) error {
 	}
 	if x.Alarms != nil {
 		for _, alarm := range x.Alarms() {
-			server.Alarms = append(server.Alarms, wire.Alarm{Message: alarm.Message})
+			server.Alarms = append(server.Alarms,
+				wire.Alarm{Code: string(alarm.Code), Message: alarm.Message})
 		}
 	}
 	if x.Certificate != nil {

@@ -2,15 +2,26 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
+// healthAnswer is the response of the health routes.
+type healthAnswer struct {
+	wire.HealthResponse
+	contact.Faults
+	// DiskStalled is sent to everyone, because nobody may be able to log in to see the alarm.
+	DiskStalled bool `json:"disk_stalled,omitempty"`
+}
+
 // tellState says how the engine does, and the details to those whom they concern.
-func (a *API) tellState(answer *wire.HealthResponse, parts *Parts, r *http.Request) {
+func (a *API) tellState(answer *healthAnswer, parts *Parts, r *http.Request) {
 	local := r.Header.Get("Origin") == "" && a.isLocalProgram(r)
 	if local {
 		answer.RootPasswordFile = parts.Accounts.RootPasswordFile()
@@ -25,6 +36,9 @@ func (a *API) tellState(answer *wire.HealthResponse, parts *Parts, r *http.Reque
 	if len(alarms) > 0 && answer.Status == wire.Healthy {
 		answer.Status = wire.Degraded
 	}
+	answer.DiskStalled = slices.ContainsFunc(alarms, func(a storage.Alarm) bool {
+		return a.Code == diskhealth.AlarmStalled
+	})
 	x := exchange{Parts: parts, r: r}
 	if len(alarms) == 0 || !local && x.operator() != nil {
 		return
@@ -69,19 +83,15 @@ func (a *API) healthcheck(w http.ResponseWriter, r *http.Request) {
 	if health == wire.Healthy && behind {
 		health = wire.Degraded // the system group has no leader, or a leader is ahead
 	}
-	answer := wire.HealthResponse{
+	answer := healthAnswer{HealthResponse: wire.HealthResponse{
 		Status: health, Version: a.opts.Version, Revision: a.opts.Revision,
 		APIVersion: wire.APIVersion,
-	}
+	}}
 	if parts != nil {
 		a.tellState(&answer, parts, r)
 	}
-	var faults contact.Faults
 	if behind {
-		faults = parts.faults()
+		answer.Faults = parts.faults()
 	}
-	a.sent(r, reply.JSON(w, status, struct {
-		wire.HealthResponse
-		contact.Faults
-	}{answer, faults}, reply.NoTook))
+	a.sent(r, reply.JSON(w, status, answer, reply.NoTook))
 }

@@ -16,6 +16,7 @@
 package badgerkv
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,6 +29,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -94,7 +96,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o Options) badger(dir string) badger.Options {
+func (o Options) badger(dir string, health *diskhealth.Monitor) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithSyncWrites(true).
 		WithDetectConflicts(false). // there is one writer
@@ -109,15 +111,16 @@ func (o Options) badger(dir string) badger.Options {
 		WithVerifyValueChecksum(true).
 		WithChecksumVerificationMode(options.NoVerification). // verify does it
 		WithBlockSize(blockSize).
-		WithLogger(logger{o.Log})
+		WithLogger(logger{o.Log, o.Disk, health})
 }
 
 // Engine is a Badger database. Create one with [Open].
 type Engine struct {
-	db   *badger.DB
-	dir  string
-	disk *store.Disk
-	room *room
+	db     *badger.DB
+	dir    string
+	disk   *store.Disk
+	room   *room
+	health *diskhealth.Monitor
 
 	stop chan struct{}
 	gc   sync.WaitGroup
@@ -140,7 +143,7 @@ func Opener(o Options) func(dir string) (store.Engine, error) {
 // deletes that a crash interrupted.
 func Open(dir string, o Options) (e *Engine, err error) {
 	o = o.withDefaults()
-	room := newRoom(dir, o)
+	room, health := newRoom(dir, o), cmp.Or(o.Disk.Health(), diskhealth.New(o.Log))
 	if err := checkLogs(dir, o.DiscardDamagedLog); errors.Is(err, wal.ErrDamaged) {
 		return nil, err
 	} else if err != nil {
@@ -158,15 +161,16 @@ func Open(dir string, o Options) (e *Engine, err error) {
 		}
 	}()
 	if !o.SkipVerify {
-		if err := verify(dir, o.badger(dir)); err != nil {
+		if err := verify(dir, o.badger(dir, health)); err != nil {
 			return nil, mapError(err, "verify badger's tables")
 		}
 	}
-	db, err := badger.Open(o.badger(dir))
+	db, err := badger.Open(o.badger(dir, health))
 	if err != nil {
 		return nil, mapError(err, "open badger")
 	}
-	e = &Engine{db: db, dir: dir, disk: o.Disk, room: room, stop: make(chan struct{})}
+	e = &Engine{db: db, dir: dir, disk: o.Disk, room: room, health: health,
+		stop: make(chan struct{})}
 	if err := room.open(); err != nil {
 		return nil, errors.Join(mapError(err, "reserve disk space for badger's logs"), db.Close())
 	}
@@ -205,7 +209,8 @@ func (e *Engine) collect() {
 			return
 		case <-tick.C:
 		}
-		for e.disk.Spare() && e.db.RunValueLogGC(gcDiscardRatio) == nil { // an error means done
+		// An error means that there is nothing more to collect.
+		for e.health.Err() == nil && e.disk.Spare() && e.db.RunValueLogGC(gcDiscardRatio) == nil {
 			select {
 			case <-e.stop:
 				return
@@ -216,7 +221,9 @@ func (e *Engine) collect() {
 }
 
 // Sync makes all applied batches durable. With this engine, they already are.
-func (e *Engine) Sync() error { return mapError(e.db.Sync(), "sync") }
+func (e *Engine) Sync() error {
+	return e.write("sync", func() error { return e.health.Sync(e.dir, e.db.Sync) })
+}
 
 // Snapshot returns a view of everything applied so far.
 func (e *Engine) Snapshot() (store.Snapshot, error) {
@@ -238,10 +245,13 @@ func (e *Engine) Scan(lo, hi []byte, reverse bool) store.Iterator {
 	return it
 }
 
-// Close releases all resources. If the disk is full, it leaves the database open until
-// the process exits, because Badger would crash while flushing its logs to a table.
+// Close releases all resources. If the disk is full or the store has failed, it leaves the database
+// open until the process exits, because Badger would crash or hang while it flushes its logs.
 func (e *Engine) Close() error {
 	close(e.stop)
+	if e.health.Err() != nil {
+		return nil
+	}
 	e.gc.Wait()
 	if e.disk.Need(openNeeds(e.dir)) != nil {
 		return nil
@@ -259,14 +269,33 @@ func mapError(err error, what string) error {
 }
 
 // logger keeps badger quiet: information is dropped.
-type logger struct{ log *slog.Logger }
-
-func (l logger) Errorf(format string, args ...any) {
-	l.log.Error("storage engine: " + fmt.Sprintf(format, args...))
+type logger struct {
+	log    *slog.Logger
+	disk   *store.Disk
+	health *diskhealth.Monitor
 }
 
-func (l logger) Warningf(format string, args ...any) {
-	l.log.Warn("storage engine: " + fmt.Sprintf(format, args...))
+// Badger reports a failed flush or compaction only by logging the error with one of these formats.
+const (
+	flushFailed       = "error flushing memtable to disk: %v, retrying"
+	compactionFailed  = "While running doCompact: %v\n"
+	compactionDetails = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v" // comes first
+)
+
+func (l logger) Errorf(format string, args ...any) { l.report(l.log.Error, format, args) }
+
+func (l logger) Warningf(format string, args ...any) { l.report(l.log.Warn, format, args) }
+
+func (l logger) report(log func(string, ...any), format string, args []any) {
+	switch format {
+	case compactionDetails:
+	case flushFailed, compactionFailed:
+		if l.disk.Admit(true) == nil { // Badger's errors don't wrap that of a full disk
+			l.health.Background(fmt.Errorf("%v", args...))
+		}
+	default:
+		log("storage engine: " + fmt.Sprintf(format, args...))
+	}
 }
 
 func (logger) Infof(string, ...any)  {}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -30,11 +31,40 @@ func (e *Engine) Apply(b *store.Batch, _ bool) error {
 	if err != nil {
 		return mapError(err, "reserve disk space for badger's logs")
 	}
-	err = e.applyWhole(b)
-	if errors.Is(err, badger.ErrTxnTooBig) && hasRange(b) {
-		err = e.applyNoted(b)
+	return e.write("write a batch", func() error {
+		err := e.applyWhole(b)
+		if errors.Is(err, badger.ErrTxnTooBig) && hasRange(b) {
+			err = e.applyNoted(b)
+		}
+		return err
+	})
+}
+
+// write runs f unless the store has failed. If f fails, so does the store.
+func (e *Engine) write(what string, f func() error) error {
+	if err := e.health.Err(); err != nil {
+		return fault.From(err)
 	}
-	return mapError(err, "write a batch")
+	err := mapError(f(), what)
+	if err != nil && !fault.Is(err, fault.PayloadTooLarge) {
+		e.health.Fail(err)
+	}
+	return err
+}
+
+// commit commits txn, but stops waiting if the store fails: Badger blocks writes for as long as it
+// can't flush.
+func (e *Engine) commit(txn *badger.Txn) error {
+	return e.health.Sync(e.dir, func() error {
+		done := make(chan error, 1)
+		txn.CommitWith(func(err error) { done <- err })
+		select {
+		case err := <-done:
+			return err
+		case <-e.health.Failed():
+			return e.health.Err()
+		}
+	})
 }
 
 // logged returns the bytes of the values that go to the value log.
@@ -70,17 +100,18 @@ func (e *Engine) applyWhole(b *store.Batch) error {
 			return err
 		}
 	}
-	return txn.Commit()
+	return e.commit(txn)
 }
 
+// applyOne adds a copy of op to txn, which may outlive the batch; see commit.
 func applyOne(txn *badger.Txn, op store.Op) error {
 	switch {
 	case len(op.Key) > maxKey || len(op.Value) > maxValue:
 		return badger.ErrTxnTooBig
 	case op.Kind == store.OpPut:
-		return txn.Set(op.Key, op.Value)
+		return txn.Set(bytes.Clone(op.Key), bytes.Clone(op.Value))
 	}
-	return txn.Delete(op.Key)
+	return txn.Delete(bytes.Clone(op.Key))
 }
 
 func deleteKeys(txn *badger.Txn, lo, hi []byte) error {
@@ -119,7 +150,7 @@ func (e *Engine) applyNoted(b *store.Batch) error {
 			return err
 		}
 	}
-	if err := txn.Commit(); err != nil {
+	if err := e.commit(txn); err != nil {
 		return err
 	}
 	return e.finishRanges()
@@ -172,14 +203,20 @@ func (e *Engine) deleteChunks(txn *badger.Txn, lo, hi, note []byte) error {
 			err = e.room.ready()
 		}
 		if err == nil {
-			err = w.Delete(bytes.Clone(it.Key()))
+			// It waits for the previous transaction.
+			_, err = e.health.Write(e.dir, func() (int, error) { return 0, w.Delete(bytes.Clone(it.Key())) })
 		}
 		if err != nil {
 			return errors.Join(err, it.Close())
 		}
 	}
-	if err := errors.Join(it.Close(), w.Flush()); err != nil {
+	if err := errors.Join(it.Close(), e.health.Sync(e.dir, w.Flush)); err != nil {
 		return err
 	}
-	return e.db.Update(func(txn *badger.Txn) error { return txn.Delete(note) })
+	last := e.db.NewTransaction(true)
+	defer last.Discard()
+	if err := last.Delete(note); err != nil {
+		return err
+	}
+	return e.commit(last)
 }

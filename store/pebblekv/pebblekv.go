@@ -9,6 +9,7 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -81,8 +84,8 @@ func (o Options) withDefaults() Options {
 
 // Engine is a Pebble database. Create one with [Open].
 //
-// After a failed write it rejects all further writes. Close then leaves the files open
-// until the process exits, because Pebble still holds internal locks.
+// After a failed write or sync, or background errors that persist, it rejects all further writes
+// and leaves its directory unchanged. Reads continue.
 type Engine struct {
 	db      *pebble.DB
 	dir     string
@@ -96,8 +99,9 @@ type Engine struct {
 	reclaimer    sync.WaitGroup
 	deletedRange atomic.Bool // a range was deleted since reclaim last flushed
 
-	mu     sync.Mutex
-	broken error // of the first write that failed
+	health   *diskhealth.Monitor
+	panicked atomic.Bool // in a write, so Pebble may still hold its locks
+	lastWork atomic.Pointer[store.Work]
 }
 
 var _ store.AsyncEngine = (*Engine)(nil)
@@ -117,10 +121,12 @@ func Opener(o Options) func(dir string) (store.Engine, error) {
 func Open(dir string, o Options) (*Engine, error) {
 	o = o.withDefaults()
 	keeper := newCacheKeeper(o)
-	room := &roomFS{FS: withCachedReads(o.fs), disk: o.Disk, opening: make(chan struct{}, 1)}
+	health := cmp.Or(o.Disk.Health(), diskhealth.New(o.Log))
+	room := &roomFS{FS: withCachedReads(o.fs), disk: o.Disk, health: health,
+		opening: make(chan struct{}, 1)}
 	renewed := new(atomic.Int32)
 	po := &pebble.Options{
-		FS:                          zeroFill{room, renewed},
+		FS:                          &freezingFS{zeroFill{room, renewed}, health, vfs.NewMem()},
 		Cache:                       keeper.cache,
 		Merger:                      concatenate,
 		MemTableSize:                o.MemTableBytes,
@@ -134,8 +140,9 @@ func Open(dir string, o Options) (*Engine, error) {
 		Logger:                      logger{o.Log},
 		EventListener: &pebble.EventListener{
 			// The default ends the process; the read that met it reports it too.
-			DataCorruption: func(i pebble.DataCorruptionInfo) { logger{o.Log}.Errorf("%s", i) },
-			WALCreated:     keeper.walCreated,
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { logger{o.Log}.Errorf("%s", i) },
+			BackgroundError: health.Background,
+			WALCreated:      keeper.walCreated,
 		},
 	}
 	for i := range po.Levels {
@@ -143,6 +150,12 @@ func Open(dir string, o Options) (*Engine, error) {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 	}
 	db, err := openRoomy(dir, po, room, o.DiscardDamagedLog)
+	if failure := health.Err(); failure != nil {
+		if err == nil {
+			_ = guard(db.Close) // the failure matters more
+		}
+		return nil, fault.From(failure)
+	}
 	if errors.Is(err, wal.ErrDamaged) {
 		return nil, err
 	}
@@ -152,8 +165,9 @@ func Open(dir string, o Options) (*Engine, error) {
 		return nil, store.EngineFault(err, corrupt, "open pebble")
 	}
 	go keeper.run(db)
-	e := &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
+	e := &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper, health: health,
 		lookups: newLookupCache(o.CacheBytes), reader: reader{db, newTombstoneTracker()}}
+	e.lastWork.Store(new(store.Work))
 	var life context.Context
 	life, e.tombstones.stop = context.WithCancel(context.Background())
 	e.reclaimer.Go(func() { e.compactTombstones(life, o) })
@@ -168,12 +182,17 @@ func compactionRange() (least, most int) { return 1, min(max(runtime.GOMAXPROCS(
 
 // Work implements store.Meter.
 func (e *Engine) Work() store.Work {
+	if e.health.Alarm() != nil { // Metrics waits for a sync of the manifest
+		return *e.lastWork.Load()
+	}
 	m := e.db.Metrics()
-	return store.Work{
+	w := store.Work{
 		CacheBytes: m.BlockCache.Size, CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
 		MemTableBytes: int64(m.MemTable.Size), Compactions: m.Compact.Count,
 		CompactionDebt: int64(m.Compact.EstimatedDebt), TopFiles: m.Levels[0].TablesCount,
 	}
+	e.lastWork.Store(&w)
+	return w
 }
 
 // Apply writes b atomically.
@@ -225,26 +244,29 @@ func (e *Engine) commit(b *store.Batch, apply func() error) error {
 	return err
 }
 
-// write runs f unless a write has failed before.
+// write runs f unless the store has failed.
 func (e *Engine) write(what string, f func() error) error {
-	e.mu.Lock()
-	err := e.broken
-	e.mu.Unlock()
-	if err != nil {
+	if err := e.failure(); err != nil {
 		return err
 	}
 	return e.run(what, f)
 }
 
-// run runs f, and lets no write follow when it fails.
+// run runs f, and fails the store if f fails. It returns the store's failure, which freezingFS may
+// have kept from f.
 func (e *Engine) run(what string, f func() error) error {
-	err := mapError(guard(f), what)
-	if err != nil {
-		e.mu.Lock()
-		e.broken = err
-		e.mu.Unlock()
+	if err := mapError(guard(f), what); err != nil {
+		e.panicked.Store(true)
+		e.health.Fail(err)
 	}
-	return err
+	return e.failure()
+}
+
+func (e *Engine) failure() error {
+	if err := e.health.Err(); err != nil {
+		return fault.From(err)
+	}
+	return nil
 }
 
 // encode returns b as a batch of pebble.
@@ -312,19 +334,20 @@ func (e *Engine) RangeSize(lo, hi []byte) (int64, error) {
 func (e *Engine) Close() error {
 	e.keeper.stop()
 	e.tombstones.stop()
-	e.mu.Lock()
-	broken := e.broken != nil
-	e.mu.Unlock()
-	if broken {
+	if e.panicked.Load() {
+		return nil // its files stay open, and the keeper may wait for Pebble's lock for ever
+	}
+	<-e.keeper.done
+	e.reclaimer.Wait()
+	reported := e.failure() != nil
+	err := mapError(guard(e.db.Close), "close pebble")
+	if reported {
 		return nil
 	}
-	<-e.keeper.done // not after a failed write, when it may wait for Pebble's lock for ever
-	e.reclaimer.Wait()
-	return mapError(guard(e.db.Close), "close pebble")
+	return cmp.Or(e.failure(), err)
 }
 
-// guard runs f and turns a panic of pebble, which is how it reports a log that
-// can't be written, into an error.
+// guard runs f and turns a panic of Pebble into an error.
 func guard(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -351,9 +374,8 @@ func (l logger) Errorf(format string, args ...any) {
 	l.log.Warn("storage engine: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf must not return: pebble calls it when it can't write its own state,
-// where going on would lose data. The panic keeps the cause; in a write it is
-// caught by guard, in pebble's own goroutines it ends the process.
+// Fatalf must not return. Pebble calls it only for a broken invariant, since freezingFS keeps the
+// disk's errors from it. In a write, guard catches the panic.
 func (l logger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	for _, a := range args {

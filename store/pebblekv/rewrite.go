@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -45,7 +46,7 @@ func (e *Engine) Rewrite(
 			return 0, err
 		}
 		if round > 0 && len(found) == 0 {
-			return len(rewritten), e.renew(ctx)
+			return len(rewritten), cmp.Or(e.renew(ctx), e.failure()) // a failed store removes no files
 		}
 		for i := range found {
 			t := &found[i]

@@ -1,13 +1,13 @@
 package pebblekv
 
 import (
-	"errors"
 	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -18,7 +18,8 @@ import (
 // A compaction fails before it takes the room that the log needs.
 type roomFS struct {
 	vfs.FS
-	disk *store.Disk
+	disk   *store.Disk
+	health *diskhealth.Monitor
 	// opening has a token once a write has found no room, which ends Open.
 	opening chan struct{}
 }
@@ -41,7 +42,7 @@ func (fs *roomFS) Unwrap() vfs.FS { return fs.FS }
 
 // again is asked after a write that failed, and reports whether to make it once more.
 func (fs *roomFS) again(err error, c vfs.DiskWriteCategory) bool {
-	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+	if !diskhealth.IsFull(err) {
 		return false
 	}
 	if compacts(c) {
@@ -61,7 +62,8 @@ func (fs *roomFS) again(err error, c vfs.DiskWriteCategory) bool {
 	return fs.disk.Await(1)
 }
 
-func (fs *roomFS) open(c vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
+func (fs *roomFS) open(name string, c vfs.DiskWriteCategory, open func() (vfs.File, error),
+) (vfs.File, error) {
 	if compacts(c) && !fs.disk.Spare() {
 		fs.disk.Pause(tryPause)
 	}
@@ -72,29 +74,30 @@ func (fs *roomFS) open(c vfs.DiskWriteCategory, open func() (vfs.File, error)) (
 	if err != nil {
 		return nil, err
 	}
-	return &roomFile{File: f, fs: fs, category: c}, nil
+	return &roomFile{File: f, fs: fs, name: name, category: c}, nil
 }
 
 // Create implements vfs.FS.
 func (fs *roomFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.open(c, func() (vfs.File, error) { return fs.FS.Create(name, c) })
+	return fs.open(name, c, func() (vfs.File, error) { return fs.FS.Create(name, c) })
 }
 
 // OpenReadWrite implements vfs.FS.
 func (fs *roomFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption,
 ) (vfs.File, error) {
-	return fs.open(c, func() (vfs.File, error) { return fs.FS.OpenReadWrite(name, c, opts...) })
+	return fs.open(name, c, func() (vfs.File, error) { return fs.FS.OpenReadWrite(name, c, opts...) })
 }
 
 // ReuseForWrite implements vfs.FS.
 func (fs *roomFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return fs.open(c, func() (vfs.File, error) { return fs.FS.ReuseForWrite(old, name, c) })
+	return fs.open(name, c, func() (vfs.File, error) { return fs.FS.ReuseForWrite(old, name, c) })
 }
 
 // roomFile is a file that is being written on a roomFS.
 type roomFile struct {
 	vfs.File
 	fs       *roomFS
+	name     string
 	category vfs.DiskWriteCategory
 }
 
@@ -103,13 +106,12 @@ func (f *roomFile) Write(p []byte) (int, error) {
 	if compacts(f.category) && !f.fs.disk.Spare() {
 		return 0, syscall.ENOSPC
 	}
-	n, err := f.File.Write(p)
-	for err != nil && f.fs.again(err, f.category) {
-		var more int
-		more, err = f.File.Write(p[n:])
-		n += more
+	for n := 0; ; {
+		more, err := f.fs.health.Write(f.name, func() (int, error) { return f.File.Write(p[n:]) })
+		if n += more; err == nil || !f.fs.again(err, f.category) {
+			return n, err
+		}
 	}
-	return n, err
 }
 
 // Preallocate implements vfs.File. On a full disk, a new log must not take the space for deletes.

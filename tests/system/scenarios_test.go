@@ -25,6 +25,8 @@ var scenarios = []struct {
 		faults: "forget one-link long-partition new-address one-port long-one-way overlap"},
 	{nodes: 1, workloads: "model live", faults: "join replace"},
 	{nodes: 3, workloads: "consistency", faults: "restart isolate pause-leader delay loss", exact: true},
+	{nodes: 3, workloads: "consistency", faults: "failed-sync hung-sync lost-sync"},
+	{nodes: 1, workloads: "consistency live", faults: "lost-sync failed-sync hung-sync"},
 	{nodes: 3, workloads: "consistency", faults: "failpoint:split_cut"},
 	{nodes: 1, workloads: "model live",
 		faults: "failpoint:split_copying failpoint:split_paused failpoint:split_pruning"},

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/doctor"
 )
 
@@ -47,9 +48,14 @@ func doctorCommand(started *bool) *cobra.Command {
 }
 
 func (f *flags) examine(ctx context.Context, out io.Writer) error {
-	r, err := f.report(ctx)
-	if err != nil {
-		return err
+	r := f.stalledDisk(ctx)
+	if r == nil {
+		var err error
+		if r, err = f.report(ctx); err != nil {
+			if r = f.stalledDisk(ctx); r == nil { // a stall is reported only after some seconds
+				return err
+			}
+		}
 	}
 	for _, found := range r.Findings {
 		fmt.Fprintf(out, "%-7s %s: %s\n        %s\n", found.Urgency, found.About,
@@ -69,6 +75,58 @@ func (f *flags) examine(ctx context.Context, out io.Writer) error {
 
 // doctorPatience is how long the server may take for one answer.
 const doctorPatience = 30 * time.Second
+
+// stalledDisk returns a report if the server says that its disk hangs. It does not log in, which
+// would wait for that disk. After an error it returns nil, and report meets the same error.
+func (f *flags) stalledDisk(ctx context.Context) *doctor.Report {
+	home, err := openHome()
+	if err != nil || f.settle(home) != nil {
+		return nil
+	}
+	transport, err := f.doctorTransport()
+	if err != nil {
+		return nil
+	}
+	defer transport.CloseIdleConnections()
+	ctx, cancel := context.WithTimeout(ctx, stallPatience)
+	defer cancel()
+	url := strings.TrimSuffix(f.url, "/") + wire.PathLive
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil
+	}
+	defer resp.Body.Close() // it was only read
+	var health struct {
+		Alarms      []wire.Alarm `json:"alarms"`
+		DiskStalled bool         `json:"disk_stalled"`
+	}
+	if json.NewDecoder(resp.Body).Decode(&health) != nil || !health.DiskStalled {
+		return nil
+	}
+	for _, a := range health.Alarms {
+		if a.Code == diskhealth.AlarmStalled {
+			return doctor.StalledDisk(a.Message)
+		}
+	}
+	return doctor.StalledDisk("")
+}
+
+// stallPatience is how long stalledDisk waits. Its request does no work on the server.
+const stallPatience = 5 * time.Second
+
+func (f *flags) doctorTransport() (*http.Transport, error) {
+	roots, err := authorities(f.ca)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	return transport, nil
+}
 
 // report logs in and runs the checks.
 func (f *flags) report(ctx context.Context) (*doctor.Report, error) {
@@ -120,16 +178,14 @@ func (f *flags) patient(ctx context.Context, c *client.Client) (*doctor.Server, 
 		}
 		return rows, nil
 	}}
-	roots, err := authorities(f.ca)
+	transport, err := f.doctorTransport()
 	if err != nil {
-		return nil, usageError{err}
+		return nil, err
 	}
 	token, err := c.AccessToken(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	defer transport.CloseIdleConnections()
 	get := func(path string, read func(*http.Response) error) error {
 		ctx, cancel := context.WithTimeout(ctx, doctorPatience)

@@ -104,9 +104,12 @@ func refuse(s string) {
 
 // Here ends the process when it is at the chosen step for the chosen time.
 func Here(p Point) {
-	if p != chosen || hits.Add(1) != left {
-		return
+	if p == chosen && hits.Add(1) == left {
+		kill()
 	}
+}
+
+func kill() {
 	self, err := os.FindProcess(os.Getpid())
 	if err == nil {
 		err = self.Kill()

@@ -11,6 +11,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is not responding'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbdown
+      - alert: KalamdbRestarts
+        expr: 'changes(process_start_time_seconds{job="kalamdb"}[15m]) >= 3'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} keeps restarting'
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbrestarts
       - alert: KalamdbAlarm
         expr: 'kalamdb_alarm == 1'
         for: 1m

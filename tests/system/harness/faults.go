@@ -53,10 +53,10 @@ var (
 	membershipFaults = []Fault{Join, Leave, Replace}
 )
 
-// Faults returns the faults that apply to every storage engine.
+// Faults returns the faults that apply to the default storage engine.
 func Faults() []Fault {
 	return slices.Concat([]Fault{Kill, KillAll, Failpoint, Restart, Pause, PauseLeader, Clock,
-		FullDisk, MoveLeader, Split, Release}, networkFaults, membershipFaults)
+		FullDisk, MoveLeader, Split, Release}, networkFaults, membershipFaults, syncFaults)
 }
 
 // At returns the fault that crashes nodes at one failpoint. For failpoint.RetainPurged, all clocks
@@ -178,6 +178,8 @@ func (s strike) run(ctx context.Context) error {
 		n.ahead = s.upTo(maxClockOffset)
 	case FullDisk:
 		return s.fillDisk(ctx)
+	case FailedSync, HungSync, LostSync:
+		return s.causeSyncFault(ctx)
 	case Partition, Isolate, OneWay, Delay, Loss:
 		s.damageLinks()
 		s.last(ctx)

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
@@ -103,6 +104,9 @@ func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 		if strings.HasPrefix(limit, "KALAMDB_SERVER_SHUTDOWN_TIMEOUT=") {
 			env = append(env, limit)
 		}
+	}
+	if e.Has(syncFaults...) {
+		env = append(env, failpoint.DiskVariable+"="+n.syncControl())
 	}
 	if e.redis != nil {
 		env = append(env, e.redis.Env()...)

@@ -56,6 +56,8 @@ func (s Scenario) Validate() error {
 		return fmt.Errorf("there is no engine %q; choose pebble, badger or redis", s.Engine)
 	case s.Has(KillRedis) && s.Engine != "redis":
 		return errors.New("the fault kill-redis needs the engine redis")
+	case s.Has(syncFaults...) && s.Engine == "redis":
+		return fmt.Errorf("the faults %v need an engine with a disk", syncFaults)
 	case s.IsCluster() && s.Engine == "redis":
 		return errors.New("the engine redis needs a single server")
 	case s.Has(MoveLeader) && s.Nodes == 1:
