@@ -79,7 +79,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 		},
 	}
 	e.schedule = schedule.New(context.Background(), schedule.Options{
-		Now: e.opts.Now, Look: e.opts.FlushCheck, Duty: work.Duty, Logger: e.opts.Logger,
+		Now: e.opts.Now, Look: e.opts.FlushCheck, Duty: e.caughtUp(work), Logger: e.opts.Logger,
 	})
 	e.actions = &action.Watcher{
 		Tables: e.tables.Over(e.log), Node: e.log.Node(), Alarms: e.Alarms,

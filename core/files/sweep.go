@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -99,6 +100,8 @@ func (f *Files) due(ctx context.Context, s ident.ShardID) (list []note, err erro
 	v := f.DB.View()
 	defer v.Release()
 	now := f.Now()
+	// The view can be newer than the catalogue. Only a note that seems to have expired waits for it.
+	catchUp := sync.OnceValue(func() error { return f.Exec.Reader.CatchUpTo(ctx, 0) })
 	err = f.eachSweptNote(ctx, v, s,
 		func(owner ident.UserID, name string, seq clock.Seq, decode func(any) error) error {
 			n := note{owner: owner, name: name, seq: seq}
@@ -109,7 +112,13 @@ func (f *Files) due(ctx context.Context, s ident.ShardID) (list []note, err erro
 				if err := decode(&past); err != nil {
 					return err
 				}
-				if t, err := f.historyOf(v, owner, &past, seq); t != nil || err != nil {
+				t, err := f.historyOf(v, owner, &past, seq)
+				if t == nil && err == nil {
+					if err = catchUp(); err == nil {
+						t, err = f.historyOf(v, owner, &past, seq)
+					}
+				}
+				if t != nil || err != nil {
 					return err
 				}
 				n.Sum = past.Sum
@@ -207,6 +216,10 @@ func (f *Files) loosen(ctx context.Context, s ident.ShardID, owner ident.UserID,
 func (f *Files) usedIn(ctx context.Context, owner ident.UserID, sum string) (
 	found string, err error,
 ) {
+	// A shard can have rows of a table that this node's catalogue still lacks.
+	if err := f.Exec.Reader.CatchUpTo(ctx, 0); err != nil {
+		return "", err
+	}
 	id := asOwner(owner)
 	for _, t := range f.Catalog.Snapshot().All() {
 		if found != "" || err != nil {
