@@ -60,6 +60,9 @@ func (s *Service) Trim(ctx context.Context) error {
 	return cmp.Or(s.trimReceipts(ctx), s.topics.Trim(ctx))
 }
 
+// settled returns the time by which old documents are deleted.
+func (s *Service) settled() time.Time { return s.Guard.Settled(s.Now()) }
+
 // retention returns how long completed runs are stored.
 func (s *Service) retention() time.Duration {
 	if s.opts.Keep <= 0 {
@@ -69,7 +72,7 @@ func (s *Service) retention() time.Duration {
 }
 
 func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
-	below := flowrun.FinalName(clock.SeqAt(s.Now().Add(-s.retention())), "")
+	below := flowrun.FinalName(clock.SeqAt(s.settled().Add(-s.retention())), "")
 	for left := trimChunk; left == trimChunk; {
 		err := system.Retry(ctx, func() error {
 			v := s.DB.View()
@@ -114,7 +117,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 		var r run
 		if strings.HasSuffix(name, cursorSuffix) { // its round is in another shard
 			err := decode(&r)
-			if err == nil && (dropped(flow) || s.Now().Sub(r.Event.Time) > keepFailed) {
+			if err == nil && (dropped(flow) || s.settled().Sub(r.Event.Time) > keepFailed) {
 				old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
 			}
 			return err
@@ -137,7 +140,7 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 		}
 		if abandoned ||
 			dropped(flow) && unknown == nil && !s.awaitsFlow(decode) && turns.close(ctx, decode) ||
-			r.State == flowrun.Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
+			r.State == flowrun.Failed && r.Ended.Before(s.settled().Add(-keepFailed)) {
 			old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
 		}
 		return nil

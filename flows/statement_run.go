@@ -184,7 +184,7 @@ func (s *Service) trimReceipts(ctx context.Context) error {
 			return err
 		}
 		err := catalog.KeptCursors.Between(s.DB, v, receiptPrefix,
-			receiptDay(s.Now().UTC().AddDate(0, 0, -receiptDays)), false,
+			receiptDay(s.settled().UTC().AddDate(0, 0, -receiptDays)), false,
 			func(name string, seq clock.Seq, _ func(any) error) error {
 				expired = append(expired, catalog.KeptCursors.Delete(name, seq))
 				if len(expired) < trimChunk {

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -118,6 +119,8 @@ type Options struct {
 	// Now returns the current time. It is used for Info.Created, and to exclude expired
 	// rows from the snapshots and replays of STREAM tables. Default time.Now.
 	Now func() time.Time
+	// Guard, if not nil, corrects the age of such rows after a wrong clock.
+	Guard *timeguard.Guard
 }
 
 func (o Options) withDefaults() Options {

@@ -62,7 +62,7 @@ func (r *tableRead) openView(h *Hub, shard ident.ShardID, g *queryGroup) error {
 	r.hub, r.query, r.user = h, g.query, g.key.feed.user
 	r.rows = table.Table{Part: part, Cold: h.opts.Cold}
 	r.view, r.applied = h.opts.Source.View(shard)
-	r.expiredBelow = clock.ExpiredBelow(h.opts.Now(), g.query.Table.TTL)
+	r.expiredBelow = h.opts.Guard.ExpiredBelow(h.opts.Now(), g.query.Table.TTL)
 	return nil
 }
 

@@ -85,7 +85,7 @@ func (rr *resultRead) deleteReason(ctx context.Context, sources []storedRow) (Ma
 			return "", err
 		}
 		rec, found, err := rows.Get(ctx, rr.view, rr.user, s.pk)
-		expired := clock.ExpiredBelow(rr.hub.opts.Now(), s.table.TTL)
+		expired := rr.hub.opts.Guard.ExpiredBelow(rr.hub.opts.Now(), s.table.TTL)
 		if err != nil || !found || rec.Deleted || rec.Seq < expired {
 			return "", err
 		}

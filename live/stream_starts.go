@@ -66,7 +66,7 @@ func (r *storeRead) recordSnapshotStart(seq clock.Seq) {
 	sh := r.sub.shard
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	sh.starts.add(streamStart{r.feed(), seq, clock.ExpiredBelow(now, ttl)})
+	sh.starts.add(streamStart{r.feed(), seq, r.hub.opts.Guard.ExpiredBelow(now, ttl)})
 }
 
 // recordResume determines which row versions a subscriber to a STREAM table may

@@ -219,7 +219,8 @@ func key(t time.Time) string { return fmt.Sprintf("%019d ", t.UnixMicro()) }
 func (w *Watcher) Trim(ctx context.Context) error {
 	for n := trimChunk; n == trimChunk; {
 		v := w.DB.View()
-		old, err := catalog.KeptActions.Below(w.DB, v, key(w.Now().Add(-keepFor)), trimChunk)
+		before := w.Guard.Settled(w.Now()).Add(-keepFor)
+		old, err := catalog.KeptActions.Below(w.DB, v, key(before), trimChunk)
 		v.Release()
 		if n = len(old); err == nil && n > 0 {
 			err = w.Write(ctx, old...)

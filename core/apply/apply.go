@@ -336,7 +336,7 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 	if found {
 		kept := rec // copy, so that only a found record is allocated on the heap
 		present = &kept
-		if t.isLive(rec, now) {
+		if s.isLive(t, rec, now) {
 			live = rec.Seq
 		}
 	}
@@ -360,8 +360,8 @@ func (s *shard) checkPrecondition(b *store.Batch, v *store.View, w *command.Writ
 var staleSchema = Outcome{Stale: true, Err: fault.New(fault.TransactionConflict,
 	"the table's schema changed while the statement ran; run it again")}
 
-func (t *tableState) isLive(rec row.Record, now clock.Seq) bool {
-	return !rec.Deleted && rec.Seq >= clock.ExpiredBelow(now.Time(), t.fence.TTL)
+func (s *shard) isLive(t *tableState, rec row.Record, now clock.Seq) bool {
+	return !rec.Deleted && rec.Seq >= s.guard.ExpiredBelow(now.Time(), t.fence.TTL)
 }
 
 func (a *admission) write(i int, w *command.Write, seq clock.Seq, last bool) table.Write {

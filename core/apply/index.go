@@ -90,7 +90,7 @@ func (s *shard) entryOwner(b *store.Batch, v *store.View, w *command.Write, e ro
 	if err == nil && found && t.fence.TTL > 0 {
 		var rec row.Record
 		rec, found, err = t.table.Present(v, b, w.User, pk)
-		found = found && t.isLive(rec, now)
+		found = found && s.isLive(t, rec, now)
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("partition %s: %w", t.table.Part.Name, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -72,6 +73,8 @@ type Machine struct {
 	barrier    atomic.Uint32
 	standalone bool // a single server, not a node of a cluster
 
+	guard *timeguard.Guard // see UseGuard
+
 	loadingFilter atomic.Bool // set while a goroutine loads a shard's filter of request ids
 }
 
@@ -79,6 +82,7 @@ type Machine struct {
 type shard struct {
 	id     ident.ShardID
 	part   store.Partition
+	guard  *timeguard.Guard // the Machine's
 	last   clock.Seq
 	tables map[ident.TableID]*tableState
 
@@ -297,7 +301,7 @@ func (m *Machine) grow(last ident.ShardID) error {
 		if err != nil {
 			return err
 		}
-		s := &shard{id: id, part: part, tables: make(map[ident.TableID]*tableState),
+		s := &shard{id: id, part: part, guard: m.guard, tables: make(map[ident.TableID]*tableState),
 			touched: make(map[*tableState]struct{}), maxKeys: newMaxKeys(), locks: newLocks(),
 			windows: make(map[ident.NodeID]*window), intents: make(map[command.Tx]*intent),
 			deps: make(map[ident.ShardID]clock.Seq), summaryStored: true}
@@ -413,4 +417,13 @@ func (t *tableState) seal(b *store.Batch, v *store.View) (err error) {
 	}
 	t.count, t.delta = t.count+int64(t.delta), 0
 	return t.table.PutCount(b, t.count)
+}
+
+// UseGuard makes streams and request ids expire by a guarded clock. Only a single server may call
+// it, before the first command, because a guard's state is not replicated.
+func (m *Machine) UseGuard(g *timeguard.Guard) {
+	m.guard = g
+	for _, s := range *m.shards.Load() {
+		s.guard = g
+	}
 }

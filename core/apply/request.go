@@ -27,7 +27,8 @@ func (s *shard) findRepeat(b *store.Batch, v *store.View, c *command.Command) (
 ) {
 	get := func(key []byte) ([]byte, bool, error) { return b.Get(v, s.part, key) }
 	if s.senders.mayHave(filterKeyOf(c.Request.ID)) {
-		if out, done, err = recallRecent(get, c.Request, max(c.Clock, s.last)); done || err != nil {
+		now := s.guard.RemovableBefore(max(c.Clock, s.last).Time(), requestLife).Add(requestLife)
+		if out, done, err = recallRecent(get, c.Request, clock.SeqAt(now)); done || err != nil {
 			return out, done, err
 		}
 	}
@@ -50,7 +51,7 @@ func (s *shard) putRequest(b *store.Batch, v *store.View, r *command.Request, se
 // forgetExpired deletes a few expired request records. It starts at the oldest one that it saw
 // last time, so it reads nothing until that expires, and does not scan its own tombstones again.
 func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
-	below := clock.SeqAt(s.last.Time().Add(-requestLife))
+	below := clock.SeqAt(s.guard.RemovableBefore(s.last.Time(), requestLife))
 	if below <= s.oldestRequest {
 		return nil
 	}

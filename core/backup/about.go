@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -81,6 +82,8 @@ type About struct {
 	Births map[ident.ShardID]clock.Seq `json:"births,omitempty"`
 	// FlowRuns is set if the backup has the unfinished runs and dead letters of flows.
 	FlowRuns bool `json:"flow_runs,omitempty"`
+	// Leads are the periods in which commit times were ahead of the clock.
+	Leads timeguard.Leads `json:"leads,omitempty"`
 }
 
 // through returns the time of the last change that the backup may have. Writes that arrive while it

@@ -23,6 +23,8 @@ type chain struct {
 	until clock.Seq // later changes are left out
 	as    time.Time // the moment, as near as the backups can come to it
 
+	clockWarning string // see checkClock
+
 	neededFiles func() (map[string]bool, error) // names of the shared files that the links list
 }
 

@@ -221,7 +221,7 @@ func (h *history) placeRetained() error {
 		if was.History == 0 {
 			return clock.MaxSeq
 		}
-		return clock.SeqAt(now.Add(-was.History)) - 1
+		return clock.SeqAt(h.Guard.RemovableBefore(now, was.History)) - 1
 	}
 	err := h.placeChanges(expired)
 	for k, seq := range h.rekeyed {

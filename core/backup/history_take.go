@@ -29,7 +29,7 @@ func (t *taking) historyAfter(def *ddl.Table) (clock.Seq, error) {
 		def.Changed.After(slices.Min(t.From).Time())):
 		return 0, nil // a restore may stop before the table lost its flows or its HISTORY
 	case def.History > 0:
-		after = max(0, clock.SeqAt(t.At.Add(-def.History))-1)
+		after = max(0, clock.SeqAt(t.Guard.RemovableBefore(t.At, def.History))-1)
 	}
 	for _, s := range t.shardsOf(def) {
 		pending, err := t.pendingFrom(def, s)

@@ -28,6 +28,8 @@ type chainWanted struct {
 	complete bool
 	// anyMoment allows a moment inside a pack of a cluster, which may split transactions.
 	anyMoment bool
+	// isUserMoment says that until may have been read from a clock, and not from a seq.
+	isUserMoment bool
 }
 
 func (w *chainWanted) servedBy(s Scope) bool {
@@ -70,13 +72,43 @@ func (b *Backups) findChain(ctx context.Context, at *place, want chainWanted) (*
 			all = nil // unreadable packs alone are no sign of a complete backup
 		}
 		p := &planner{place: at, ctx: ctx, all: all, chainWanted: want, written: written}
+		warning, err := b.checkClock(p)
+		if err != nil {
+			return nil, err
+		}
 		c, err := p.choose()
+		if err == nil {
+			c.clockWarning = warning
+		}
 		// A listing that runs beside a merge may show neither the merge nor its shipments.
 		racy := fault.Is(err, fault.Corruption) || fault.Is(err, fault.TransactionConflict)
 		if !racy || attempt == 2 {
 			return c, err
 		}
 	}
+}
+
+// checkClock checks that commit times followed the clock at the moment that a user has asked for.
+// A new server knows that only from the backups, of which the newest knows most.
+func (b *Backups) checkClock(p *planner) (warning string, err error) {
+	if !p.isUserMoment || p.until.IsZero() {
+		return "", nil
+	}
+	leads := b.Guard.Leads()
+	for _, e := range slices.Backward(p.all) {
+		if newest, err := p.openEntry(p.ctx, e); err == nil { // damage is reported if it matters
+			if own, err := b.isOwn(&newest.About); err != nil {
+				return "", err
+			} else if !own || len(leads) == 0 {
+				leads = newest.Leads
+			}
+			break
+		}
+	}
+	if warning, err = leads.Check(p.until, b.Now()); warning != "" {
+		warning = "warning: " + warning
+	}
+	return warning, err
 }
 
 // newestWritten returns the newest pack that this database has written to a place, or nil.

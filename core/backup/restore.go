@@ -138,8 +138,9 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 	if err := b.shipUpTo(ctx, at, r.Until); err != nil {
 		return nil, err
 	}
-	c, err := b.findChain(ctx, at,
-		chainWanted{Scope: r.Scope, until: r.Until, asked: asked, anyMoment: r.anyMoment})
+	c, err := b.findChain(ctx, at, chainWanted{
+		Scope: r.Scope, until: r.Until, asked: asked, anyMoment: r.anyMoment, isUserMoment: !r.anyMoment,
+	})
 	if err != nil {
 		return nil, b.explainMissing(ctx, at, r.Scope, err)
 	}
@@ -245,8 +246,10 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 		run.notef("that is the last shipment before the requested time, since a cluster restores only " +
 			"whole shipments")
 	}
-	if warning := w.Params[paramWarning]; warning != "" {
-		run.notef("%s", warning)
+	for _, warning := range []string{w.Params[paramWarning], c.clockWarning} {
+		if warning != "" {
+			run.notef("%s", warning)
+		}
 	}
 	run.gone.erased, err = b.erasures(ctx, c.place)
 	return run, err

@@ -116,7 +116,7 @@ func (b *Backups) dropOld(ctx context.Context, all []*record) error {
 		if !futuretime.IsFarAhead(r.Asked, now) { // else it is as old as the one after it
 			asked = r.Asked
 		}
-		if missing > 0 || now.Sub(asked) < b.opts.Keep {
+		if missing > 0 || b.Guard.Settled(now).Sub(asked) < b.opts.Keep {
 			if !r.At.IsZero() && !r.Failed {
 				missing--
 			}

@@ -85,7 +85,7 @@ func (b *Backups) beginFor(ctx context.Context, at *place, about About, base *Ab
 	if base != nil {
 		about.Base, about.From = base.ID, base.To
 	}
-	about.Counters = true
+	about.Counters, about.Leads = true, b.Guard.Leads()
 	t := &taking{Backups: b, About: about, ctx: ctx, to: at, pool: at.newPool(ctx, base == nil),
 		writing: make(turn, 1), pace: func(context.Context) {}, dropping: dropped,
 		releaseFiles: sync.OnceFunc(b.Files.Hold())}

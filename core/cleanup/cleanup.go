@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -30,6 +31,7 @@ type Cleaner struct {
 	Parts    *job.Parts
 	Machine  *apply.Machine // for the shards' own partitions only
 	Now      func() time.Time
+	Guard    *timeguard.Guard // may be nil
 	// Retention is how long the rows of a dropped user are kept.
 	Retention time.Duration
 	// Bucket returns the files of a storage.

@@ -30,7 +30,7 @@ func (c *Cleaner) Leaving(ctx context.Context) (ids []ident.UserID, err error) {
 	for _, g := range groups {
 		ids = append(ids, g.Owner())
 	}
-	before := c.Now().Add(-c.Retention)
+	before := c.Guard.Settled(c.Now()).Add(-c.Retention)
 	users, err := c.droppedUsers.List(ctx, c.DB)
 	for _, u := range users {
 		if u.Erasure == "" && (u.Erasing != nil || u.Deleted.Before(before)) {

@@ -17,13 +17,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// leafLife is how long a node's certificate is good: it is made anew at each start,
-// and no server runs that long.
-const leafLife = 10 * 365 * 24 * time.Hour
-
-// backdate is how much earlier than now certificates begin, so that a clock that
-// is behind does not keep a node out; the greeting judges clocks.
-const backdate = 24 * time.Hour
+// The certificates that are made from a secret are valid between these times, so that a wrong clock
+// does not keep a node from hearing the right one in a greeting.
+var (
+	validFrom  = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	validUntil = time.Date(2120, 1, 1, 0, 0, 0, 0, time.UTC)
+)
 
 // Credentials are a node's certificate and the authority that those of all nodes
 // are checked against. They are safe for concurrent use.
@@ -152,18 +151,17 @@ func newCredentials(node ident.NodeID, ca, cert, key []byte) (*Credentials, erro
 func authority() *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "KalamDB cluster"},
-		NotBefore: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC),
-		NotAfter:  time.Date(2120, 1, 1, 0, 0, 0, 0, time.UTC),
-		IsCA:      true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		NotBefore: validFrom, NotAfter: validUntil,
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign,
 	}
 }
 
 func leafOf(node ident.NodeID, host string, now time.Time) *x509.Certificate {
 	leaf := &x509.Certificate{
-		SerialNumber: big.NewInt(now.UnixNano()),
+		SerialNumber: big.NewInt(max(now.UnixNano(), 2)),
 		Subject:      pkix.Name{CommonName: NodeName(node)},
-		NotBefore:    now.Add(-backdate), NotAfter: now.Add(leafLife),
+		NotBefore:    validFrom, NotAfter: validUntil,
 		KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{
 			x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth,

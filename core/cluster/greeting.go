@@ -72,9 +72,8 @@ func (m *Member) takeReport(theirs *Greeting) {
 }
 
 // fits returns why a node can't share data with another, as the one that has no
-// cluster yet, or else the first, is to be told. clocks is how far theirs is ahead of
-// mine, with what the way has taken away.
-func (mine *Greeting) fits(theirs *Greeting, clocks, most time.Duration) error {
+// cluster yet, or else the first, is to be told.
+func (mine *Greeting) fits(theirs *Greeting) error {
 	switch {
 	case theirs.Node == mine.Node:
 		return inUse(mine.Node)
@@ -92,11 +91,6 @@ func (mine *Greeting) fits(theirs *Greeting, clocks, most time.Duration) error {
 		return tooOld(mine, theirs)
 	case theirs.Commands < mine.Barrier && mine.binds(theirs):
 		return tooOld(theirs, mine)
-	case clocks > most || -clocks > most:
-		return fault.New(fault.InvalidParameter, "the clock of node %d differs by %s from that "+
-			"of node %d, and cluster.max_clock_offset is %s; synchronize the clocks, for example "+
-			"with NTP",
-			theirs.Node, clocks.Abs().Round(time.Millisecond), mine.Node, most)
 	}
 	return nil
 }
@@ -104,6 +98,12 @@ func (mine *Greeting) fits(theirs *Greeting, clocks, most time.Duration) error {
 // binds reports whether another node has to read what this one's barrier says: not when
 // it has a cluster that this one has not heard of yet.
 func (g *Greeting) binds(other *Greeting) bool { return g.Cluster != "" || other.Cluster == "" }
+
+func clocksDiffer(theirs, mine ident.NodeID, by, limit time.Duration) error {
+	return fault.New(fault.InvalidParameter, "the clock of node %d differs by %s from that "+
+		"of node %d, and cluster.max_clock_offset is %s; synchronize the clocks, for example "+
+		"with NTP", theirs, by.Abs().Round(time.Millisecond), mine, limit)
+}
 
 func inUse(node ident.NodeID) error {
 	return fault.New(fault.InUse, "node number %d is in use by another data directory; numbers "+

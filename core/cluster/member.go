@@ -178,8 +178,7 @@ func (m *Member) Answer(theirs Greeting) (Greeting, error) {
 	m.addReport(&mine, theirs.Node)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Clocks are judged by the greeter, who knows how long the way took.
-	if err := mine.fits(&theirs, 0, m.setup.MaxClockOffset); err != nil {
+	if err := mine.fits(&theirs); err != nil {
 		return mine, err
 	}
 	return mine, m.rememberLocked(&theirs)
@@ -245,6 +244,9 @@ type heard struct {
 }
 
 // round greets all others at once. The error is a refusal, by them or by this node.
+//
+// A new node does not count the nodes whose clocks differ from its own, and gives up once they
+// leave it no majority. The clock of a member is judged by all stored members instead.
 func (m *Member) round(ctx context.Context, greet Greet) (h heard, missing []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, greetTime)
 	defer cancel()
@@ -268,6 +270,7 @@ func (m *Member) round(ctx context.Context, greet Greet) (h heard, missing []str
 			answers <- a
 		}()
 	}
+	var otherClocks []error
 	for range asked {
 		a := <-answers
 		var refused *Refusal
@@ -281,7 +284,13 @@ func (m *Member) round(ctx context.Context, greet Greet) (h heard, missing []str
 				message(a.err)))
 			continue
 		}
-		if bad := m.take(a.node, &a.theirs, Ahead(a.theirs.Clock, a.before, a.after)); bad != nil {
+		limit := m.setup.MaxClockOffset
+		if by := Ahead(a.theirs.Clock, a.before, a.after); m.ID() == "" && by.Abs() > limit {
+			differ := clocksDiffer(a.node.ID, m.setup.Node, by, limit)
+			otherClocks, missing = append(otherClocks, differ), append(missing, message(differ))
+			continue
+		}
+		if bad := m.take(a.node, &a.theirs); bad != nil {
 			err = errors.Join(err, bad)
 			continue
 		}
@@ -289,6 +298,9 @@ func (m *Member) round(ctx context.Context, greet Greet) (h heard, missing []str
 		if a.theirs.Cluster != "" {
 			h.cluster = a.theirs.Cluster
 		}
+	}
+	if n := len(otherClocks); n > 0 && 2*n >= len(m.setup.Nodes) {
+		err = errors.Join(err, otherClocks[0])
 	}
 	return h, missing, first(err)
 }
@@ -309,7 +321,7 @@ func message(err error) string {
 	return err.Error()
 }
 
-func (m *Member) take(n Node, theirs *Greeting, clocks time.Duration) error {
+func (m *Member) take(n Node, theirs *Greeting) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	mine := m.greetingLocked()
@@ -321,7 +333,7 @@ func (m *Member) take(n Node, theirs *Greeting, clocks time.Duration) error {
 	if err := upgrade.CheckNode(n.ID, theirs.Release, command.Version(theirs.Commands)); err != nil {
 		return err
 	}
-	if err := mine.fits(theirs, clocks, m.setup.MaxClockOffset); err != nil {
+	if err := mine.fits(theirs); err != nil {
 		return err
 	}
 	return m.rememberLocked(theirs)

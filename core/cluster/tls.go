@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -41,11 +42,19 @@ func PeerNode(cert *x509.Certificate) (ident.NodeID, bool) {
 	return found, found != 0
 }
 
+// timeForCertificates returns the wall clock, unless the machine has started without a date.
+func timeForCertificates() time.Time {
+	if now := time.Now(); now.After(validFrom) {
+		return now
+	}
+	return validFrom
+}
+
 // Server returns what a listener for nodes needs: it lets in those alone whose
 // certificate the cluster's authority signed for another node.
 func (c *Credentials) Server() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13,
+		MinVersion: tls.VersionTLS13, Time: timeForCertificates,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return c.pair.Load(), nil
 		},
@@ -70,7 +79,7 @@ func (c *Credentials) Client(node ident.NodeID) *tls.Config {
 // ClientAt returns what a connection to the node at a host needs.
 func (c *Credentials) ClientAt(host string) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13,
+		MinVersion: tls.VersionTLS13, Time: timeForCertificates,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return c.pair.Load(), nil
 		},

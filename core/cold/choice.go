@@ -32,7 +32,8 @@ func (u *Upkeep) choice(t *ddl.Table, kind string, asked bool) choice {
 		c.stale = versionsWithDropped(t)
 	}
 	if kind == job.Retain {
-		c.expired = clock.SeqAt(u.Now().Add(-cmp.Or(t.DeletedRetention, u.Wear.DeletedRetention)))
+		retention := cmp.Or(t.DeletedRetention, u.Wear.DeletedRetention)
+		c.expired = clock.SeqAt(u.Guard.RemovableBefore(u.Guard.Settled(u.Now()), retention))
 	}
 	return c
 }

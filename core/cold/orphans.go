@@ -26,7 +26,7 @@ func SweepOf(id ident.StorageID) job.Request {
 // ours leaves: those of uploads that a service completed after they had failed,
 // or of a table whose partitions are gone.
 func (u *Upkeep) sweepStorage(ctx context.Context, w *job.Work, id ident.StorageID) error {
-	found, err := u.Orphans(ctx, id, u.Now().Add(-orphanAge),
+	found, err := u.Orphans(ctx, id, u.Guard.Settled(u.Now()).Add(-orphanAge),
 		func(files map[ident.SegmentID][]string) error { return u.strike(ctx, files) })
 	if found.Files > 0 {
 		w.Say("%d orphaned files deleted from storage %s, such as %s",

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -20,6 +21,7 @@ type Upkeep struct {
 	Tier  *Tier
 	Wear  Wear
 	Now   func() time.Time
+	Guard *timeguard.Guard // may be nil
 	Parts *job.Parts
 	// Purge removes what a shard keeps of a table's deleted rows beyond their retention.
 	Purge func(context.Context, *ddl.Table, ident.ShardID) error

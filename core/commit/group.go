@@ -121,7 +121,7 @@ func (w *Writer) currentRow(
 	}
 	rows := table.Table{Part: part, Cold: w.cold(st.View)}
 	rec, found, err := rows.Get(ctx, st.View, one.User, one.PK)
-	expired := rec.Seq < clock.ExpiredBelow(w.Clock.Time(), t.TTL)
+	expired := rec.Seq < w.Guard.ExpiredBelow(w.Clock.Time(), t.TTL)
 	if err != nil || !found || rec.Deleted || expired {
 		return 0, nil, err
 	}

@@ -52,6 +52,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 	o := e.opts.Jobs
 	o.NewID = func() ident.JobID { return ident.JobID(e.gen.ULID()) }
 	o.Now, o.Logger, o.Resting = e.opts.Now, e.opts.Logger, e.InCluster()
+	o.Guard = e.guard
 	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
 	o.Held, o.StorageOf = e.splitter.HoldsJobs, e.storageOfJob
 	kept := bulk.Store{
@@ -82,7 +83,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 		Now: e.opts.Now, Look: e.opts.FlushCheck, Duty: e.caughtUp(work), Logger: e.opts.Logger,
 	})
 	e.actions = &action.Watcher{
-		Tables: e.tables.Over(e.log), Node: e.log.Node(), Alarms: e.Alarms,
+		Tables: e.tables.Over(e.log), Node: e.log.Node(), Alarms: e.storageAlarms,
 		Leads: func() bool { return e.Leads(ident.SystemShard) }, Members: e.self.Book,
 		Watch: e.self.Watch, Now: e.opts.Now,
 	}
@@ -95,7 +96,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 // newExpiry returns the jobs that enforce the table option RETAIN.
 func (e *Engine) newExpiry() *expiry.Jobs {
 	return expiry.New(expiry.Options{
-		DB: e.db, Cold: e.cold, Catalog: e.catalog, Nodes: e.nodes, Now: e.opts.Now,
+		DB: e.db, Cold: e.cold, Catalog: e.catalog, Nodes: e.nodes, Now: e.opts.Now, Guard: e.guard,
 		Manager: func() *job.Manager { return e.jobs }, Account: e.auth.Target, Exec: e.writeAsServer,
 	})
 }

@@ -28,7 +28,7 @@ type clusterServices struct {
 
 // openSelf finds out who this server is, in a cluster by meeting the others.
 func (e *Engine) openSelf(ctx context.Context) error {
-	e.self = &member.Self{Config: e.opts.node(), DB: e.db}
+	e.self = &member.Self{Config: e.opts.node(), DB: e.db, Guard: e.guard}
 	if !e.InCluster() {
 		return nil
 	}

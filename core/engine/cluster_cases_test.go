@@ -123,6 +123,7 @@ var sharedClusterCases = map[int]map[string]func(*testing.T, *nodes){
 var ownClusterCases = map[string]func(*testing.T){
 	"BrokenLink":                  testClusterBrokenLink,
 	"SignUpWithoutAShard":         testClusterSignUpWithoutAShard,
+	"OutvotedClock":               testClusterOutvotedClock,
 	"StaleCatalogue":              testClusterStaleCatalogue,
 	"UndecidedTransaction":        testClusterUndecidedTransaction,
 	"WritesOnStaleRows":           testClusterWritesOnStaleRows,

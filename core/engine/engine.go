@@ -134,8 +134,10 @@ func Open(dir string, opts Options) (*Engine, error) {
 			return nil, err
 		}
 	}
+	e := &Engine{opts: opts}
 	issuers, err := issuer.New(context.Background(), issuer.Options{
-		Issuers: opts.Issuers, Leeway: opts.IssuerLeeway, Now: opts.Now, Logger: opts.Logger,
+		Issuers: opts.Issuers, Leeway: opts.IssuerLeeway, Logger: opts.Logger,
+		Now: func() time.Time { return e.opts.Now() }, // see openGuard
 	})
 	if err != nil {
 		return nil, err
@@ -144,7 +146,6 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{opts: opts}
 	e.db, e.disk, e.room, e.flowsOpen = s.DB, s.Disk, s.Room, make(chan struct{})
 	e.memory = memory.NewBudget(opts.MemoryLimits)
 	e.issuers = issuers
@@ -164,8 +165,8 @@ func (e *Engine) start() error {
 		defer cancel()
 	}
 	for _, open := range []func(context.Context) error{
-		e.openHealth,
-		e.openSelf, e.openLog, e.openTables, e.openAuth, e.openNodes, e.openStorages, e.openCold,
+		e.openHealth, e.openGuard, e.openSelf, e.openLog, e.trackCommitTimes,
+		e.openTables, e.openAuth, e.openNodes, e.openStorages, e.openCold,
 		e.openRemoteShards, e.openSplits, e.openGroups, e.openSignup, e.openFlushes, e.openOwnerJobs,
 		e.openJobs, e.openLimits, e.openWebhooks, e.openModels, e.openPush,
 		e.openStatements, e.openFiles, e.openOwners, e.openMetrics, e.begin,

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
@@ -57,3 +58,6 @@ func (e *Engine) WithoutMeter(f func()) {
 	e.exec.Board.Meter = nil
 	f()
 }
+
+// StepClock makes the wall clock read what stepped returns, without moving the monotonic clock.
+func (o *Options) StepClock(stepped func(time.Time) time.Time) { o.stepped = stepped }

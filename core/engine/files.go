@@ -101,12 +101,12 @@ func (e *Engine) openFlushes(ctx context.Context) error {
 	e.retention = &retention.Keeper{
 		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,
 		Clock: e.clock, Now: e.opts.Now, Audit: e.audit, History: e.opts.HistoryRetention,
-		Deleted: e.opts.DeletedRetention, AuditLog: e.opts.AuditRetention,
+		Deleted: e.opts.DeletedRetention, AuditLog: e.opts.AuditRetention, Guard: e.guard,
 		Needed: func(since time.Time) (clock.Seq, error) { return e.backups.NeededHistory(since) },
 	}
 	upkeep := &cold.Upkeep{
 		Tier: e.cold, Wear: policy.Wear(), Now: e.opts.Now, Parts: e.shardWork,
-		Purge: e.retention.Purge, Orphans: e.storages.SweepOrphans,
+		Purge: e.retention.Purge, Orphans: e.storages.SweepOrphans, Guard: e.guard,
 	}
 	e.copies.Upkeep = upkeep
 	e.addJobKinds(upkeep.Kinds(e.nodes)...)

@@ -64,8 +64,10 @@ func (e *Engine) Figures() (all []Figure) {
 func (e *Engine) Spreads() []Spread { return e.figures.Spreads() }
 
 // Alarms returns the current problems that need an operator's attention. The alarms of
-// the store and its disk have an empty storage id.
-func (e *Engine) Alarms() []storage.Alarm {
+// the store, its disk and the clock have an empty storage id.
+func (e *Engine) Alarms() []storage.Alarm { return append(e.storageAlarms(), e.clockAlarms()...) }
+
+func (e *Engine) storageAlarms() []storage.Alarm {
 	alarms := e.storages.Alarms()
 	if a := e.diskAlarm(); a != nil {
 		return append(alarms, *a) // measuring the free space could hang too

@@ -180,8 +180,13 @@ type Options struct {
 	// description.
 	Settings func() [][]value.Value
 
+	// ClockHold is the running time for which deletion by age waits after the clock has stepped, so
+	// that it can be corrected. The default is an hour, or none if Now is set. Negative means none.
+	ClockHold time.Duration
 	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
+
+	stepped func(time.Time) time.Time // lets a test step the wall clock
 }
 
 // Cluster configures an Engine as a node of a cluster. The engine opens the Raft connections
@@ -307,7 +312,7 @@ func (o Options) withDefaults() Options {
 	o.FlushCheck = cmp.Or(o.FlushCheck, 5*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Now == nil {
-		o.Now = time.Now
+		o.Now, o.ClockHold = time.Now, cmp.Or(o.ClockHold, time.Hour)
 	}
 	if o.Objects.Cloud == nil {
 		o.Objects.Cloud = backend.OpenCloud

@@ -37,8 +37,8 @@ func (e *Engine) openOwnerJobs(context.Context) error {
 	e.cleaner = &cleanup.Cleaner{
 		DB: e.db, Catalog: e.catalog, Accounts: e.accounts, Groups: e.groups, Clock: e.clock,
 		Parts: e.shardWork, Machine: e.machine, Now: e.opts.Now, Retention: e.opts.UserRetention,
-		Bucket: e.storages.Bucket,
-		Busy:   func(t ident.TableID) bool { return e.jobs.Working(t, cold.Writers...) },
+		Bucket: e.storages.Bucket, Guard: e.guard,
+		Busy: func(t ident.TableID) bool { return e.jobs.Working(t, cold.Writers...) },
 		Save: func(ctx context.Context, t *ddl.Table, owner ident.UserID, last bool) error {
 			return e.backups.SaveDropped(ctx, t, owner, last)
 		},
@@ -61,7 +61,7 @@ func (e *Engine) openOwners(context.Context) error {
 
 		Quotas: *e.quotas.ledgers.Load(), Board: e.exec.Board, Sessions: e.sessions,
 		Logger: e.opts.Logger, Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
-		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictExpired,
+		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictHidden,
 		Wiring: wiring.Owners{PurgeWords: e.settler.PurgeOwner},
 	}
 	if e.InCluster() {

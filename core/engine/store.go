@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -32,6 +33,7 @@ type storeServices struct {
 	room      backend.Room
 	machine   *apply.Machine
 	log       replica.Log
+	guard     *timeguard.Guard
 	clock     *clock.Clock
 	gen       *clock.Generator
 	tables    *system.Tables
@@ -50,7 +52,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	o := e.opts.Live
 	e.source = &reading.Live{DB: e.db, Machine: e.machine, Logger: e.opts.Logger}
 	o.Source, o.Cold, o.Now, o.Node = e.source, liveCold{e.source}, e.clock.Time, e.self.Node
-	o.Memory = e.memory
+	o.Memory, o.Guard = e.memory, e.guard
 	e.groupWatch = groupwatch.New(e.db)
 	o.Source = e.groupWatch.Source(o.Source)
 	e.hub = live.New(o)
@@ -58,6 +60,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	publish := e.members.Publisher(e.watchGroups(e.indexCreators(group.Publisher(e.hub))))
 	publish = e.observeCuts(e.observeForFlows(e.observeGrowth(publish)))
 	if !e.InCluster() {
+		e.machine.UseGuard(e.guard)
 		log, err := replica.NewLocal(e.db, e.machine, e.clock, replica.Options{
 			SyncInterval: e.opts.SyncInterval, Publish: publish, Logger: e.opts.Logger,
 		})
@@ -100,7 +103,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 
 // openTables opens the catalogue, the accounts and whatever else is in system tables.
 func (e *Engine) openTables(ctx context.Context) (err error) {
-	e.tables = &system.Tables{DB: e.db, Log: e.log, Clock: e.clock}
+	e.tables = &system.Tables{DB: e.db, Log: e.log, Clock: e.clock, Guard: e.guard}
 	if err := e.raiseBarrier(ctx); err != nil {
 		return err
 	}

@@ -21,7 +21,8 @@ func (f *Files) historyOf(v *store.View, owner ident.UserID, n *labels.FileNote,
 ) {
 	t, ok := f.Catalog.Snapshot().TableByID(n.Table)
 	if !ok || t.State != ddl.Ready && t.State != ddl.Creating || // a restore is filling it
-		t.History == 0 || f.Now().Sub(cmp.Or(n.At, seq).Time()) > t.History {
+		t.History == 0 ||
+		cmp.Or(n.At, seq).Time().Before(f.Guard.RemovableBefore(f.Clock.Time(), t.History)) {
 		return nil, nil
 	}
 	part, ok := v.Partition(t.Partition(v.Layout().Of(owner)))

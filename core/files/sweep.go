@@ -102,6 +102,7 @@ func (f *Files) due(ctx context.Context, s ident.ShardID) (list []note, err erro
 	now := f.Now()
 	// The view can be newer than the catalogue. Only a note that seems to have expired waits for it.
 	catchUp := sync.OnceValue(func() error { return f.Exec.Reader.CatchUpTo(ctx, 0) })
+	settled := f.Guard.Settled(now)
 	err = f.eachSweptNote(ctx, v, s,
 		func(owner ident.UserID, name string, seq clock.Seq, decode func(any) error) error {
 			n := note{owner: owner, name: name, seq: seq}
@@ -127,7 +128,9 @@ func (f *Files) due(ctx context.Context, s ident.ShardID) (list []note, err erro
 			default:
 				err = decode(&n.draft)
 			}
-			if err == nil && !n.Until.After(now) {
+			// Only an upload or an export is lost by its age. The other notes are of deleted files.
+			isKept := n.ID != "" && !n.Dead && n.Until.After(settled)
+			if err == nil && !n.Until.After(now) && !isKept {
 				list = append(list, n)
 			}
 			if err == nil && len(list) == sweepAtOnce {

@@ -168,7 +168,7 @@ func (m *Manager) forget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	before := m.opts.Now().Add(-m.opts.Retention)
+	before := m.opts.Guard.Settled(m.opts.Now()).Add(-m.opts.Retention)
 	var old []ident.JobID
 	for i, r := range ended {
 		if !needed[r.ID] && (len(ended)-i > m.opts.MaxKept || r.Finished.Before(before)) {

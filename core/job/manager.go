@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 )
 
 // Options configure a Manager. Zero fields mean the defaults.
@@ -49,6 +50,7 @@ type Options struct {
 
 	NewID  func() ident.JobID // ids sort by time; required
 	Now    func() time.Time   // nil means time.Now
+	Guard  *timeguard.Guard   // for Retention; may be nil
 	Logger *slog.Logger       // nil discards
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -96,9 +97,10 @@ func (c *Config) ticks(n time.Duration) time.Duration {
 type Self struct {
 	Config
 	DB    *store.DB
-	Log   Log    // nil for a server alone, as are Book and Watch
-	Book  *Book  // see Read
-	Watch *Watch // likewise
+	Guard *timeguard.Guard // gets the clocks of the other nodes, unless it is nil
+	Log   Log              // nil for a server alone, as are Book and Watch
+	Book  *Book            // see Read
+	Watch *Watch           // likewise
 	Duty  Duty
 	Files replicaFiles // see Agent.Files; set before Begin
 	// RepairShard brings a recovered shard up to date with the others, except for those that it
@@ -122,6 +124,7 @@ type Self struct {
 
 // Meet finds out whether this node belongs to its cluster.
 func (s *Self) Meet(ctx context.Context) (err error) {
+	s.countClocks()
 	s.greetNow = make(chan struct{}, 1)
 	s.routes = routing.New(ctx, routing.Options{
 		Self: s.Node, Zone: s.Zone, LastShard: s.DB.LastShard,
@@ -132,7 +135,7 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 		Dir: s.DB.Dir(), Directory: s.DB.ID(), Used: len(s.DB.Partitions()) > 0, Node: s.Node,
 		Nodes: s.Nodes, Join: s.Join, Shards: s.DB.Shards(), Release: s.Release,
 		Commands: int(s.Reads), Barrier: s.storedBarrier, MaxClockOffset: s.MaxClockOffset,
-		Now: s.Now, NewID: cluster.NewID, Logger: s.Logger, MeetEvery: s.ticks(5),
+		Now: s.wallClock(), NewID: cluster.NewID, Logger: s.Logger, MeetEvery: s.ticks(5),
 		ListenFirst: s.ticks(50), OnRejected: s.fail, Routes: s.routes,
 	})
 	if err != nil {
@@ -202,6 +205,9 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 		}
 	}
 	if err := s.awaitSystemShard(ctx); err != nil {
+		return err
+	}
+	if err := s.decideTime(ctx); err != nil {
 		return err
 	}
 	return s.awaitReleases(ctx)
@@ -302,12 +308,13 @@ func (s *Self) Answers(n ident.NodeID) bool { return s.routes == nil || s.routes
 // time that a statement waits for one; and whether it hears of the leader of the system group.
 // It asks, and waits for up to a second. A server alone always has.
 //
-// A shard that has lost its majority does not count: no other node could serve it either.
+// A shard that has lost its majority does not count: no other node could serve it either. A node
+// whose clock is outvoted has never caught up.
 func (s *Self) CaughtUp(ctx context.Context) bool {
 	if s.Log == nil {
 		return true
 	}
-	if s.member != nil && s.member.Rejected() != nil {
+	if s.member != nil && s.member.Rejected() != nil || s.outvoted() != nil {
 		return false
 	}
 	follows := slices.DeleteFunc(s.follows(), s.routes.Down)

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -24,7 +25,7 @@ func (s *Self) startupBook() *Book { return &Book{Tables: &system.Tables{DB: s.D
 func (s *Self) newWatch(book *Book, logger *slog.Logger) *Watch {
 	return &Watch{
 		Book: book, Mine: s.member.Greeting, Greet: s.member.Stamped(s.Greet), Logger: logger,
-		every: s.ticks(20),
+		every: s.ticks(20), onMembers: s.setVoters,
 	}
 }
 
@@ -38,7 +39,7 @@ func (s *Self) greetStoredMembers(ctx context.Context) error {
 		s.Logger.Warn("cluster.nodes lists only this node; add the others, or it will create a new " +
 			"database if it loses its disk while they are unreachable")
 	}
-	return s.member.Rejected()
+	return cmp.Or(s.member.Rejected(), s.outvoted())
 }
 
 // awaitSystemShard is Await, during which the node keeps greeting the other members.

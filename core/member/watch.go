@@ -31,9 +31,10 @@ type Watch struct {
 	// Routes is the routing table, in which the Watch records who responds.
 	Routes *routing.Table
 
-	greetNow    chan struct{} // has a token when a round should not wait for its time
-	every       time.Duration // between greetings; 0 means watchEvery
-	beforeRound func()        // called by Serve, unless nil
+	greetNow    chan struct{}       // has a token when a round should not wait for its time
+	every       time.Duration       // between greetings; 0 means watchEvery
+	beforeRound func()              // called by Serve, unless nil
+	onMembers   func(others []Node) // called before greetings, unless nil
 
 	mu    sync.Mutex
 	heard map[ident.NodeID]Heard
@@ -227,7 +228,6 @@ func (w *Watch) others() (others []Node, err error) {
 	nodes, err := w.Nodes()
 	self := w.Mine().Node
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	for _, n := range nodes {
 		switch {
 		case n.State == Gone:
@@ -237,6 +237,10 @@ func (w *Watch) others() (others []Node, err error) {
 		case n.ID != self:
 			others = append(others, n)
 		}
+	}
+	w.mu.Unlock()
+	if err == nil && len(nodes) > 0 && w.onMembers != nil {
+		w.onMembers(others)
 	}
 	return others, err
 }

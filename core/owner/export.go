@@ -455,7 +455,7 @@ func (o *Owners) Fetch(ctx context.Context, e *Export) (*files.Reader, error) {
 func (o *Owners) Forget(ctx context.Context) error {
 	v := o.DB.View()
 	defer v.Release()
-	now := o.Now()
+	now := o.Guard.Settled(o.Now())
 	return catalog.KeptExports.EachNamed(o.DB, v,
 		func(_ ident.UserID, name string, seq clock.Seq, decode func(any) error) error {
 			var e Export

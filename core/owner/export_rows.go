@@ -45,7 +45,8 @@ func (o *Owners) tableExports(to *ownerdata.Export) (list []*tableExport, err er
 			return nil, err
 		}
 		if has {
-			list = append(list, &tableExport{o, to, t, from, clock.ExpiredBelow(o.Clock.Time(), t.TTL)})
+			expired := o.Guard.ExpiredBelow(o.Clock.Time(), t.TTL)
+			list = append(list, &tableExport{o, to, t, from, expired})
 		}
 	}
 	return list, nil

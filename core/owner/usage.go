@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -229,7 +228,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 		return emit(u)
 	}
 	var rec row.Record
-	expired := clock.ExpiredBelow(o.Clock.Time(), t.TTL)
+	expired := o.Guard.ExpiredBelow(o.Clock.Time(), t.TTL)
 	for n := 0; it.Next(); n++ {
 		of, _, err := row.SplitKey(it.Key())
 		if err != nil {

@@ -159,7 +159,6 @@ func Open(
 	}
 	r.groups.Store(new([]*group))
 	r.coordinator = replica.NewCoordinator(db, m, ck, r)
-	replica.TellAhead(ck, opts.Logger)
 	var err error
 	if r.node, err = db.CreatePartition(keyspace.Node); err != nil {
 		return nil, err

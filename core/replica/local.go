@@ -184,7 +184,6 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	if err != nil {
 		return nil, err
 	}
-	TellAhead(ck, opts.Logger)
 	if ceiling > 0 && !clean {
 		awaitCeiling(ck, ceiling)
 	}

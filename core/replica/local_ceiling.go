@@ -26,6 +26,8 @@ const (
 )
 
 // TellAhead makes ck log a warning when it is ahead of the system clock.
+//
+// Deprecated: the engine raises the alarm COMMIT_TIME_AHEAD instead.
 func TellAhead(ck *clock.Clock, logger *slog.Logger) {
 	ck.OnAhead(func(ahead time.Duration) {
 		logger.Warn("the system clock is behind the newest rows: it is wrong now, or was ahead "+

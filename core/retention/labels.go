@@ -18,7 +18,7 @@ import (
 // this node leads.
 func (k *Keeper) TrimLabels(ctx context.Context) error {
 	keep := max(k.Catalog.Snapshot().LongestHistory(), k.History) + labels.RefreshAfter
-	below := clock.SeqAt(k.Clock.Time().Add(-keep))
+	below := clock.SeqAt(k.olderThan(keep))
 	for s := ident.SystemShard + 1; s <= k.DB.Layout().Last(); s++ {
 		if !replica.Leads(k.Log, s) {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -28,6 +29,7 @@ type Keeper struct {
 	Alone   bool // Deprecated: it is ignored.
 	Clock   *clock.Clock
 	Now     func() time.Time
+	Guard   *timeguard.Guard // may be nil
 	Audit   *audit.Log
 
 	// How long changes, deleted rows and the audit log are kept. Tables may say more of
@@ -55,7 +57,7 @@ func (k *Keeper) Purge(ctx context.Context, t *ddl.Table, s ident.ShardID) error
 // TrimAudit removes rows of system.audit_log that are older than the retention, on the shards
 // that this node leads.
 func (k *Keeper) TrimAudit(ctx context.Context) error {
-	before := k.Now().Add(-k.AuditLog)
+	before := k.Guard.Settled(k.Now()).Add(-k.AuditLog)
 	for _, s := range slices.Insert(k.DB.Layout().Users(), 0, ident.SystemShard) {
 		if !replica.Leads(k.Log, s) {
 			continue // who leads it trims it
@@ -99,7 +101,7 @@ func (k *Keeper) TrimHistory(ctx context.Context) error {
 // historyBelow returns the seq below which history can be removed. It stays up to a quarter longer
 // than its retention for the next backup, since nightly ones end more than a day after the last.
 func (k *Keeper) historyBelow() (clock.Seq, error) {
-	expired := k.Clock.Time().Add(-k.History)
+	expired := k.olderThan(k.History)
 	if k.Needed == nil {
 		return clock.SeqAt(expired), nil
 	}
@@ -111,13 +113,29 @@ func (k *Keeper) historyBelow() (clock.Seq, error) {
 // history: nobody sees them any more.
 // Cursors from before are answered by a resync afterwards. Live queries are told of the rows.
 func (k *Keeper) EvictExpired(ctx context.Context) error {
-	now := k.Clock.Time()
+	return k.evict(ctx, func(ttl time.Duration) clock.Seq {
+		return clock.ExpiredBelow(k.olderThan(ttl).Add(ttl), ttl)
+	})
+}
+
+// EvictHidden is EvictExpired for an erasure, which does not wait after a step of the clock.
+func (k *Keeper) EvictHidden(ctx context.Context) error {
+	return k.evict(ctx, func(ttl time.Duration) clock.Seq {
+		return k.Guard.ExpiredBelow(k.Clock.Time(), ttl)
+	})
+}
+
+// olderThan returns the commit time before which data is certainly older than age.
+func (k *Keeper) olderThan(age time.Duration) time.Time {
+	return k.Guard.RemovableBefore(k.Clock.Time(), age)
+}
+
+func (k *Keeper) evict(ctx context.Context, below func(ttl time.Duration) clock.Seq) error {
 	for _, t := range k.Catalog.Snapshot().All() {
 		if t.State != ddl.Ready || t.Kind != ddl.StreamTable {
 			continue
 		}
-		err := k.trimTable(ctx, t, t.ShardsIn(k.DB.Layout()), clock.ExpiredBelow(now, t.TTL))
-		if err != nil {
+		if err := k.trimTable(ctx, t, t.ShardsIn(k.DB.Layout()), below(t.TTL)); err != nil {
 			return err
 		}
 	}
@@ -142,7 +160,7 @@ func (k *Keeper) trimTable(
 
 func (k *Keeper) trimOf(t *ddl.Table, below clock.Seq) command.Trim {
 	if t.History > 0 {
-		below = min(below, clock.SeqAt(k.Clock.Time().Add(-t.History)))
+		below = min(below, clock.SeqAt(k.olderThan(t.History)))
 	}
 	return command.Trim{Table: t.ID, Below: below, Keep: k.keepDeleted(t), Limit: trimChunk}
 }
@@ -157,5 +175,5 @@ func (k *Keeper) keepDeleted(t *ddl.Table) clock.Seq {
 	if retention == 0 {
 		retention = k.Deleted
 	}
-	return clock.SeqAt(k.Clock.Time().Add(-retention))
+	return clock.SeqAt(k.olderThan(retention))
 }

@@ -15,7 +15,11 @@ const abandonedAfter = 24 * time.Hour
 // an earlier process, in the other storages those that began long ago. What fails
 // is told, and tried again the next time.
 func (r *Registry) SweepUploads(ctx context.Context) {
-	r.sweepOne(ctx, r.local, r.began)
+	began := time.Now().Round(0).Add(-time.Since(r.began)) // earlier, if the clock was set back
+	if began.After(r.began) {
+		began = r.began
+	}
+	r.sweepOne(ctx, r.local, began)
 	rows, err := r.rows()
 	if err != nil {
 		r.Logger.Error("could not list the storages; will retry", "error", err)
@@ -29,7 +33,7 @@ func (r *Registry) SweepUploads(ctx context.Context) {
 			r.unswept(ctx, def.ID, err)
 			continue
 		}
-		r.sweepOne(ctx, o, r.Now().Add(-abandonedAfter))
+		r.sweepOne(ctx, o, r.Tables.Guard.Settled(r.Now()).Add(-abandonedAfter))
 	}
 }
 

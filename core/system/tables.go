@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -28,6 +29,7 @@ type Tables struct {
 	DB    *store.DB
 	Log   replica.Log
 	Clock *clock.Clock
+	Guard *timeguard.Guard // for deleting by age; may be nil
 
 	shard ident.ShardID
 }
@@ -35,7 +37,7 @@ type Tables struct {
 // On returns the tables as another shard has them, with rows that belong to what is
 // there, and move with it. A shard of users is told of a table with its first row.
 func (t *Tables) On(s ident.ShardID) *Tables {
-	return &Tables{DB: t.DB, Log: t.Log, Clock: t.Clock, shard: s}
+	return &Tables{DB: t.DB, Log: t.Log, Clock: t.Clock, Guard: t.Guard, shard: s}
 }
 
 // Over returns the tables written through another log, as one that carries a term.

@@ -111,13 +111,13 @@ func (s *Service) expired(k *catalog.Kept, decode func(any) error) (bool, error)
 			Time time.Time `json:"time"`
 		}
 		err := decode(&b)
-		return b.Time.Before(s.Now().Add(-s.opts.Retention)), err
+		return b.Time.Before(s.Guard.Settled(s.Now()).Add(-s.opts.Retention)), err
 	case catalog.KeptTopicLetters:
 		var l struct {
 			At time.Time `json:"at"`
 		}
 		err := decode(&l)
-		return l.At.Before(s.Now().Add(-keepLetters)), err
+		return l.At.Before(s.Guard.Settled(s.Now()).Add(-keepLetters)), err
 	}
 	return false, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
@@ -56,7 +57,11 @@ var checks = []struct {
 
 func alarms(_ context.Context, s *Server) (found []Finding, err error) {
 	for _, a := range s.Alarms {
-		found = append(found, Finding{Urgency: Urgent, What: a.Message + ".",
+		urgency := Urgent
+		if a.Code == timeguard.CodeStepped || a.Code == timeguard.CodeLead { // they end by themselves
+			urgency = Soon
+		}
+		found = append(found, Finding{Urgency: urgency, What: a.Message + ".",
 			Do: "See docs/operate/monitoring.md#kalamdbalarm."})
 	}
 	return found, nil

@@ -110,8 +110,9 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			Groups: int64(c.UserLimits.Groups), ChargeGroups: c.UserLimits.ChargeGroups,
 			ChargeIndexes: c.UserLimits.ChargeIndexes,
 		},
-		Logger: log,
-		Now:    failpoint.Now, // of a test that ends the server; else time.Now
+		ClockHold: cmp.Or(c.Retention.ClockHold, -1),
+		Logger:    log,
+		Now:       failpoint.Now, // of a test that ends the server; else time.Now
 	}
 }
 

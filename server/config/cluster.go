@@ -105,8 +105,8 @@ var clusterSettings = []Setting{
 			"nodes. Turn it off on all nodes if their machines can be paused together with their clocks.",
 		field: func(c *Config) any { return &c.Cluster.ReadLeases }},
 	{Section: "cluster", Key: "max_clock_offset", Default: "500ms", Min: second / 1000, Max: minute,
-		Doc: "Maximum difference between the clocks of two nodes. A node whose clock is further " +
-			"off refuses to start.",
+		Doc: "Maximum difference between the clocks of two nodes. A node that is further " +
+			"from the majority uses their time, is not ready, and refuses to start.",
 		field: func(c *Config) any { return &c.Cluster.MaxClockOffset }},
 	{Section: "cluster", Key: "quorum_timeout", Default: "5s", Min: second / 10, Max: minute,
 		Doc:   "How long a statement waits for a leader and a majority before it fails with NO_QUORUM.",

@@ -28,6 +28,7 @@ type Retention struct {
 	Jobs         time.Duration
 	FlowRuns     time.Duration
 	Topics       time.Duration
+	ClockHold    time.Duration
 }
 
 // Jobs bounds the work in the background.
@@ -108,6 +109,10 @@ var tiersSettings = []Setting{
 	{Section: "retention", Key: "topics", Default: "168h", Min: 10 * minute,
 		Doc:   "How long topic messages are kept, whether or not they have been acknowledged.",
 		field: func(c *Config) any { return &c.Retention.Topics }},
+	{Section: "retention", Key: "clock_hold", Default: "1h",
+		Doc: "For how much running time deletion by age waits after the clock has stepped or the " +
+			"server was stopped, so that a wrong clock can be corrected. 0 trusts the clock at once.",
+		field: func(c *Config) any { return &c.Retention.ClockHold }},
 
 	{Section: "jobs", Key: "running", Default: "2", Min: 1, Max: 64,
 		Doc: "Maximum number of jobs that run at the same time. A dba's backup, restore, ALTER TABLE " +

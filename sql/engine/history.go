@@ -37,11 +37,25 @@ func (x *execution) openPast() error {
 				"'2027-01-05 10:00:00'", quote.String(fault.Excerpt(given.Text(), 64)))
 		}
 		x.Sources[i].RefusesRedacted = x.plan.write != nil
-		if err := x.Sources[i].ReadAsOf(x.Ctx, time.UnixMicro(at.Int())); err != nil {
+		if err := x.readAsOf(i, time.UnixMicro(at.Int())); err != nil {
 			return fault.From(err).At(0, x.text.Offset(x.Sources[i].Table.Pos))
 		}
 	}
 	return nil
+}
+
+// readAsOf sets the time of a source, and checks that commit times followed the clock then.
+func (x *execution) readAsOf(source int, at time.Time) error {
+	if !at.Equal(x.Env.Now.Truncate(time.Microsecond)) { // NOW(6) means the present
+		warning, err := x.Env.Guard.Leads().Check(at, x.Env.Now)
+		if err != nil {
+			return err
+		}
+		if warning != "" {
+			x.result.HintWarnings = append(slices.Clip(x.result.HintWarnings), warning)
+		}
+	}
+	return x.Sources[source].ReadAsOf(x.Ctx, at)
 }
 
 func (x *execution) showChanges(n *ast.ShowChanges) (err error) {

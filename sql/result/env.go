@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -33,7 +34,8 @@ type Env struct {
 	Rights  Rights
 	System  SystemRows
 	Gen     *clock.Generator
-	Now     time.Time // fixed for the statement
+	Guard   *timeguard.Guard // knows when the clock was wrong; may be nil
+	Now     time.Time        // fixed for the statement
 	// ReadAt is the time at which rows of streams must not have expired to be
 	// seen, that of View; zero for Now.
 	ReadAt time.Time

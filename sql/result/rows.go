@@ -36,7 +36,8 @@ type Result struct {
 	Counts   WriteCounts
 	// Warnings points to the warnings of a query, which grow while its rows are read. It may be nil.
 	Warnings *[]string
-	// HintWarnings describe the index hints that have no effect. The list must not be modified.
+	// HintWarnings describe the index hints that have no effect, and doubts about the time of AS OF.
+	// The list must not be modified.
 	HintWarnings []string
 	// SetsInsertID says that the statement has a call of LAST_INSERT_ID(expr). The Counts of a query
 	// are then complete only after its last row.

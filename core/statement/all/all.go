@@ -206,7 +206,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 			InCluster: !reader.Alone(), NeedsWriter: p.needsWriter, NeedsPayer: p.needsPayer,
 		}),
 		Accounts: p.Auth, Statements: p.statements(reader, changes), SQL: p.SQL,
-		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
+		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen, Guard: p.Guard}, System: x.system,
 		Deny: p.Deny, Wiring: p.Wiring, MySQLExact: p.MySQLExact,
 		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,

@@ -6,6 +6,7 @@
 // next of its lives. FAILPOINT_LOG=100 has a cluster cut its logs each time that they
 // have grown by a hundred entries, so that a node that was away for seconds comes back
 // by a snapshot. FAILPOINT_TICK=20ms shortens a cluster's timers; see member.Config.Tick.
+// See also StepVariable and DiskVariable.
 // In any other binary Here does nothing, and Now is time.Now.
 package failpoint
 

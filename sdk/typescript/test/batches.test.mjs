@@ -177,7 +177,8 @@ test("batches", async (t) => {
     device.intercept = () => undefined;
     const restart = async (env) => {
       await server.kill("SIGTERM");
-      Object.assign(server, { binary: "kalamdb-server-failpoint", env: { FAILPOINT_CLOCK: "168h", ...env } });
+      const aWeekLater = { FAILPOINT_CLOCK: "168h", KALAMDB_RETENTION_CLOCK_HOLD: "0" };
+      Object.assign(server, { binary: "kalamdb-server-failpoint", env: { ...aWeekLater, ...env } });
       await server.run();
     };
     await restart({});

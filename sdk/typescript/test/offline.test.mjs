@@ -52,7 +52,7 @@ for (const weekPasses of [false, true]) {
       await server.kill();
       await context.unrouteAll({ behavior: "ignoreErrors" });
       server.binary = "kalamdb-server-failpoint";
-      server.env.FAILPOINT_CLOCK = "168h";
+      Object.assign(server.env, { FAILPOINT_CLOCK: "168h", KALAMDB_RETENTION_CLOCK_HOLD: "0" });
       await server.run();
       const recognized = context.waitForEvent("response", (response) => response.status() === 409);
       for (const tab of [0, 1]) tabs[tab] = await open();

@@ -60,7 +60,7 @@ test("writes that the store could not delete", async (t) => {
     [insert("d1"), (key) => ["INSERT INTO m (text, id) VALUES ($1, $2)", ["d2", key], { group: "room" }]]);
   await server.kill("SIGTERM");
   server.binary = "kalamdb-server-failpoint";
-  server.env = { FAILPOINT_CLOCK: "168h" };
+  server.env = { FAILPOINT_CLOCK: "168h", KALAMDB_RETENTION_CLOCK_HOLD: "0" };
   await server.run();
 
   await t.test("are listed as unknown a week later, and retried only by force", async () => {

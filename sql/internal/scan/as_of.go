@@ -46,7 +46,8 @@ func (s *Source) RemovedHistory() (clock.Seq, error) {
 	removed, err1 := s.Store.HistoryFloor(s.env.View, s.Owner)
 	original, err2 := s.restoredHistory()
 	removed = max(removed, original.Removed)
-	return max(removed, clock.SeqAt(s.now().Add(-s.Table.Stored().History))-1), cmp.Or(err1, err2)
+	expired := s.env.Guard.ExpiredBefore(s.now(), s.Table.Stored().History)
+	return max(removed, clock.SeqAt(expired)-1), cmp.Or(err1, err2)
 }
 
 func (s *Source) restoredHistory() (restored.History, error) {

@@ -178,7 +178,7 @@ func (s *Source) setExpired() {
 		if now.IsZero() {
 			now = env.Now
 		}
-		s.Expired = clock.ExpiredBelow(now, def.TTL)
+		s.Expired = env.Guard.ExpiredBelow(now, def.TTL)
 	}
 }
 

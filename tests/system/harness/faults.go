@@ -56,7 +56,7 @@ var (
 // Faults returns the faults that apply to the default storage engine.
 func Faults() []Fault {
 	return slices.Concat([]Fault{Kill, KillAll, Failpoint, Restart, Pause, PauseLeader, Clock,
-		FullDisk, MoveLeader, Split, Release}, networkFaults, membershipFaults, syncFaults)
+		ClockStep, FullDisk, MoveLeader, Split, Release}, networkFaults, membershipFaults, syncFaults)
 }
 
 // At returns the fault that crashes nodes at one failpoint. For failpoint.RetainPurged, all clocks
@@ -176,6 +176,8 @@ func (s strike) run(ctx context.Context) error {
 	case Clock:
 		n.Kill()
 		n.ahead = s.upTo(maxClockOffset)
+	case ClockStep:
+		return s.stepClock(ctx)
 	case FullDisk:
 		return s.fillDisk(ctx)
 	case FailedSync, HungSync, LostSync:

@@ -105,6 +105,12 @@ func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 			env = append(env, limit)
 		}
 	}
+	if e.Has(At(failpoint.RetainPurged)) && n.binary != e.config.Former {
+		env = append(env, "KALAMDB_RETENTION_CLOCK_HOLD=0") // ClockJump stands for time that has passed
+	}
+	if e.Has(ClockStep) {
+		env = append(env, failpoint.StepVariable+"="+n.clockControl())
+	}
 	if e.Has(syncFaults...) {
 		env = append(env, failpoint.DiskVariable+"="+n.syncControl())
 	}

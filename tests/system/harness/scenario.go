@@ -60,6 +60,9 @@ func (s Scenario) Validate() error {
 		return fmt.Errorf("the faults %v need an engine with a disk", syncFaults)
 	case s.IsCluster() && s.Engine == "redis":
 		return errors.New("the engine redis needs a single server")
+	case s.MovesTime() && s.IsCluster():
+		return fmt.Errorf("the fault clock-step needs a single server, or %d nodes from the start",
+			Replicas)
 	case s.Has(MoveLeader) && s.Nodes == 1:
 		return errors.New("the fault move-leader needs more than one node")
 	case s.HasOutage() && s.Nodes < Replicas:

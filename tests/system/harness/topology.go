@@ -30,7 +30,7 @@ func (e *Env) found(ctx context.Context, count int) (err error) {
 	}
 	// A token is cheaper to check than a password. It must be newer than the account.
 	claims := blackbox.AccessClaims(blackbox.RootUser, e.Now().Add(time.Second))
-	claims.Role, claims.ExpiresAt = "dba", e.Now().Add(24*time.Hour).Unix()
+	claims.Role, claims.ExpiresAt = "dba", e.Now().Add(2*slices.Max(clockSteps)).Unix()
 	e.token = "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)
 	return e.Settle(ctx)
 }

@@ -68,7 +68,7 @@ var subjects = map[string][]subject{
 		{"Identity, errors and privacy", "identity detail privacy"},
 		{"Networking", "outbound transport retry"},
 		{"Resources and health", "fair liveshare memory textcache disk doctor"},
-		{"Time", "futuretime"},
+		{"Time", "timeguard futuretime"},
 		{"Testing", "testkit testhook lint"},
 	},
 	"tests": {

@@ -81,7 +81,8 @@ func (r *Remover) Entry() schedule.Entry {
 }
 
 func (r *Remover) due(ctx context.Context, limit int) (expired, removed []ident.UserID, err error) {
-	return r.Signup().DueGuests(ctx, r.Cleaner.Now().Add(-r.History-24*time.Hour), limit)
+	now := r.Tables.Guard.Settled(r.Cleaner.Now())
+	return r.Signup().DueGuests(ctx, now.Add(-r.History-24*time.Hour), limit)
 }
 
 func (r *Remover) startBatch(ctx context.Context) error {

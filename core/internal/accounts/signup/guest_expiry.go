@@ -91,7 +91,7 @@ func (s *Service) DueGuests(ctx context.Context, removedBefore time.Time, limit 
 		s.guestCounters.current.Store(0)
 		return nil, nil, err
 	}
-	x, now := s.emails, s.parts.Now()
+	x, now := s.emails, s.parts.Tables.Guard.Settled(s.parts.Now())
 	err = x.withCurrent(ctx, func(v *store.View) (err error) {
 		add := func(list *[]ident.UserID, id ident.UserID) {
 			if len(*list) < limit && err == nil {

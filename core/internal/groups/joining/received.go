@@ -165,7 +165,7 @@ func (s *Service) sweepHere(ctx context.Context, shard ident.ShardID, _ struct{}
 }
 
 func (s *Service) sweepInvites(ctx context.Context, shard ident.ShardID) error {
-	now := s.Now()
+	now := s.Groups.Guard.Settled(s.Now())
 	return system.Retry(ctx, func() error {
 		return sweepBatches(s, catalog.KeptInvites.On(shard), func(in *invite, seq clock.Seq) bool {
 			in.seq = seq
@@ -181,7 +181,7 @@ func (s *Service) sweepInvites(ctx context.Context, shard ident.ShardID) error {
 }
 
 func (s *Service) sweepReceived(ctx context.Context, shard ident.ShardID) error {
-	now := s.Now()
+	now := s.Groups.Guard.Settled(s.Now())
 	return sweepBatches(s, catalog.KeptReceivedInvites.On(shard),
 		func(ref *receivedInvite, _ clock.Seq) bool { return now.Sub(ref.Created) > creationTime },
 		func(refs []receivedInvite) error {

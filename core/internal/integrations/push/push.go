@@ -119,8 +119,10 @@ func (s *Store) statusOf(r *Record) (status, error) {
 	switch {
 	case err != nil:
 		return inactive, err
-	case r.Expired(now), u == nil && !r.Account.IsZero():
+	case r.Expired(s.opts.Tables.Guard.Settled(now)), u == nil && !r.Account.IsZero():
 		return ended, nil
+	case r.Expired(now): // the clock has stepped, and may yet be corrected
+		return inactive, nil
 	case u == nil: // a trusted caller may name a user who has no account
 	case u.Deleted != nil, !u.Created.Equal(r.Account), u.Login(r.Login).Ended:
 		return ended, nil

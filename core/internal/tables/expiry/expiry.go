@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -52,6 +53,7 @@ type Options struct {
 	Catalog *catalog.Catalog
 	Nodes   *remote.Nodes
 	Now     func() time.Time
+	Guard   *timeguard.Guard // may be nil
 	Manager func() *job.Manager
 	Account func(ident.UserID) (access.Target, error)
 	// Exec runs a statement as the server on an owner's rows, or on shared rows for "". It returns

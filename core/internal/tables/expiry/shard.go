@@ -75,7 +75,7 @@ func (j *Jobs) expireOwner(ctx context.Context, t *ddl.Table, part store.Partiti
 		}
 	}
 	var refused error
-	w := deletion(t, j.Now())
+	w := deletion(t, j.Guard.Settled(j.Now()))
 	w.DB, w.Rows, w.Owner = j.DB, table.Table{Part: part, Cold: j.Cold}, owner
 	w.Refused = func(err error) { refused = cmp.Or(refused, err) }
 	w.Exec = func(ctx context.Context, sql string, params []value.Value) (int64, error) {

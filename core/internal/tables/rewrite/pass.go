@@ -325,7 +325,7 @@ func (p *pass) sameCount() (bool, error) {
 
 // want adds a row to the current piece, unless it is gone or has been copied.
 func (p *pass) want(owner ident.UserID, pk []byte, rec row.Record) error {
-	if rec.Deleted || p.def.TTL > 0 && rec.Seq < clock.ExpiredBelow(p.Clock.Time(), p.def.TTL) {
+	if rec.Deleted || p.def.TTL > 0 && rec.Seq < p.Guard.ExpiredBelow(p.Clock.Time(), p.def.TTL) {
 		return nil
 	}
 	if p.copy != nil {

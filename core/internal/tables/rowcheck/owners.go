@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
@@ -76,7 +75,8 @@ func (v *Verifier) searchOwners(
 	if !ok {
 		return nil
 	}
-	s := &shardScan{rows: table.Table{Part: part}, expired: clock.ExpiredBelow(v.Clock.Time(), t.TTL)}
+	s := &shardScan{rows: table.Table{Part: part}}
+	s.expired = v.Guard.ExpiredBelow(v.Clock.Time(), t.TTL)
 	for _, keys := range search.ranges() {
 		for s.next, s.end = keys.Lo, keys.Hi; s.next != nil; {
 			if err := ctx.Err(); err != nil {

@@ -136,7 +136,7 @@ func (v *Verifier) verifyShard(
 		}
 	}
 	if t.TTL > 0 {
-		s.expired = clock.ExpiredBelow(v.Clock.Time(), t.TTL)
+		s.expired = v.Guard.ExpiredBelow(v.Clock.Time(), t.TTL)
 	}
 	for s.next, s.end = row.RowSpace(); s.next != nil && s.found == nil; {
 		if err := ctx.Err(); err != nil {

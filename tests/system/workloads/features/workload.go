@@ -107,6 +107,9 @@ func conflict(s harness.Scenario) string {
 	if s.Has(harness.At(failpoint.RetainPurged)) {
 		return "flows and topics need the history that the fault purges"
 	}
+	if s.MovesTime() {
+		return "its tokens, codes and links expire when the clock steps"
+	}
 	return ""
 }
 

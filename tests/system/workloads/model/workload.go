@@ -39,7 +39,7 @@ func settings(s harness.Scenario) []string {
 
 func conflict(s harness.Scenario) string {
 	switch {
-	case s.Has(harness.Clock, harness.At(failpoint.RetainPurged)):
+	case s.Has(harness.Clock, harness.At(failpoint.RetainPurged)), s.MovesTime():
 		return "it compares the servers' times with its own clock"
 	case s.Engine == "redis":
 		return "it keeps files in the storage local"
