@@ -69,6 +69,26 @@ func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted fu
 	}
 }
 
+// NumberOf takes a request record from BackUpRequests, and returns a bucket with only its client's
+// number, in the same form. ok is false for any other pair, and if the request is not numbered.
+func NumberOf(key, val []byte) (bucketKey, bucket []byte, ok bool) {
+	id, isRecord := bytes.CutPrefix(key, []byte(keyRequest))
+	r, err := parseRequest(val)
+	n, ok := numberInID(string(id))
+	if !isRecord || err != nil || !ok {
+		return nil, nil, false
+	}
+	for _, field := range []uint64{uint64(r.seq), n.client, n.number, r.hash} {
+		bucket = binary.BigEndian.AppendUint64(bucket, field)
+	}
+	return n.key, bucket, true
+}
+
+func numberInID(id string) (numbered, bool) {
+	_, clientID, _ := splitID(id)
+	return numberedOf(&command.Request{ID: id, Numbered: command.IsNumbered(clientID)})
+}
+
 func (r requestRecord) failed() bool { return bytes.HasPrefix(r.result, []byte(`{"error":`)) }
 
 // restoreRequests merges pairs from BackUpRequests into the shard's own. It is idempotent.
@@ -98,8 +118,7 @@ func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Comman
 
 func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []byte) error {
 	r, _ := parseRequest(val) // can't fail: restoreRequests has checked val's length
-	_, clientID, _ := splitID(id)
-	if n, ok := numberedOf(&command.Request{ID: id, Numbered: command.IsNumbered(clientID)}); ok {
+	if n, ok := numberInID(id); ok {
 		if err := s.restoreNumber(b, v, n, r.hash); err != nil {
 			return err
 		}
