@@ -108,7 +108,7 @@ var table = []Info{
 	{AlreadyExists, http.StatusConflict, closePolicy, false,
 		"An object with that name already exists."},
 	{AlreadyApplied, http.StatusConflict, closePolicy, false,
-		"A numbered request was applied more than a day ago. Treat it as a success."},
+		"A numbered request was applied, but its result is gone. Treat it as a success."},
 	{NotEmpty, http.StatusConflict, closePolicy, false,
 		"The namespace still contains tables; drop them first or use CASCADE."},
 	{InUse, http.StatusConflict, closePolicy, false,

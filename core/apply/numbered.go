@@ -20,8 +20,8 @@ const (
 )
 
 var (
-	errAlreadyApplied = fault.New(fault.AlreadyApplied, "this write was applied more than a day "+
-		"ago, so its result is no longer available; treat it as a success")
+	errAlreadyApplied = fault.New(fault.AlreadyApplied, "this write has already been applied, "+
+		"but its result is no longer available; treat it as a success")
 	// The offline client recognizes this error by its text.
 	errOutOfOrder = fault.New(fault.InvalidParameter, "this client has already sent a write with "+
 		"this or a higher number in its request_id; use increasing numbers")
