@@ -72,7 +72,7 @@ type About struct {
 	// several shards have one time.
 	Exact bool `json:"exact,omitempty"`
 	// Counters is set if the backup has AUTO_INCREMENT counters and, for a database, request ids,
-	// budgets of models and changed schedules.
+	// budgets of models and changed schedules. From release 0.6, a partial one has numbers.
 	Counters bool `json:"counters,omitempty"`
 	// TableSum is 1 plus the sum of the ids of the scope's tables; 0 in backups of release 0.2.
 	TableSum uint64 `json:"table_sum,omitempty"`

@@ -79,7 +79,7 @@ func (r *restoring) whole(ctx context.Context) error {
 			if err := r.restoreGuestKeys(ctx); err != nil {
 				return err
 			}
-			return r.restoreRequests(ctx)
+			return r.restoreRequests(ctx, r.until)
 		}}
 	if err := r.Adopt(ctx, adoption); err != nil {
 		return err

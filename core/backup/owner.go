@@ -28,7 +28,7 @@ import (
 //  1. The owner's rows are restored into hidden tables.
 //  2. A dry run compares them with the live tables. It finds everything that the live tables would
 //     refuse, and stores the file contents that are missing. No row has changed so far.
-//  3. The current state is saved as an export.
+//  3. The current state is saved as an export, and the numbers of devices' writes are restored.
 //  4. The differences are written as ordinary changes, which live queries, flows and topics see.
 //
 // All rows of an owner are on one shard, so step 4 is one command: it is applied entirely or not at
@@ -166,6 +166,11 @@ func (r *rollback) run(ctx context.Context) (previous string, err error) {
 	}
 	if r.replacesRows || !r.exportOnlyChanged {
 		if previous, err = r.export(ctx); err != nil {
+			return "", err
+		}
+	}
+	if r.Shard == 0 { // RESTORE SHARD has done this for all its owners
+		if err := r.restoreRequests(ctx, r.until); err != nil {
 			return "", err
 		}
 	}

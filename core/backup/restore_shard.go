@@ -102,6 +102,9 @@ func (s *shardRestore) run(ctx context.Context, f *filling) error {
 		return err
 	}
 	s.noteReusedIDs()
+	if err := s.restoreRequests(ctx, s.until); err != nil {
+		return err
+	}
 	for _, u := range owners {
 		if taken[u] != "" || s.gone.since(u, s.as) {
 			continue

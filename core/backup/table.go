@@ -250,7 +250,10 @@ func (r *restoring) adoptTable(ctx context.Context, m *tableMoment, was *ddl.Tab
 			if err := r.fillTables(ctx, f); err != nil {
 				return err
 			}
-			return m.refuseEmpty(ctx, is[0])
+			if err := m.refuseEmpty(ctx, is[0]); err != nil {
+				return err
+			}
+			return r.restoreRequests(ctx, f.until)
 		}}
 	if err := r.Adopt(ctx, adoption); err != nil {
 		return err
