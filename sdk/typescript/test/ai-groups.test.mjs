@@ -106,7 +106,7 @@ test("an AI SDK chat in a group", async (t) => {
     await alice.a.killRoute();
     await server.sql(`UPDATE ai."${group}".group_messages SET timeout_ms = 20 WHERE status = 'streaming'`);
     await until(() => bob.status === "error" && rita.status === "error", "a failed answer");
-    await until(async () => (await bob.a.post(request(question("more")))).ok, "an accepted message");
+    assert.equal((await bob.a.post(request(question("more")))).status, 200);
     const call = await bob.a.nextCall();
     call.say("two");
     await rita.shows("q", "one", "more", "two");

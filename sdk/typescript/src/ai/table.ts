@@ -87,7 +87,7 @@ export class ChatTable {
   }
 
   async lastRow(): Promise<LastRow | undefined> {
-    return (await this.query<LastRow>("SELECT id, status, timeout_ms, TIMESTAMPDIFF(SECOND, _updated, NOW()) AS idle_seconds " +
+    return (await this.query<LastRow>("SELECT id, status, timeout_ms, TIMESTAMPDIFF(MICROSECOND, _updated, NOW(6)) / 1e6 AS idle_seconds " +
       `FROM ${this.name} WHERE chat_id = $1 ORDER BY position DESC LIMIT 1`)).rows[0];
   }
 

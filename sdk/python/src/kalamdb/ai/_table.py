@@ -35,6 +35,12 @@ class ChatTable:
             advice = "a group's chat needs the column author and AUTHOR = 'author'"
             raise new_error(error.code, f"{error.message}; {advice}") from None
 
+    def last_row(self) -> Row:
+        """Return the last row's `id`, `status` and `is_silent`, or no columns for an empty chat."""
+        idle = "TIMESTAMPDIFF(MICROSECOND, _updated, NOW(6)) / 1000"
+        select = f"SELECT id, status, {idle} > COALESCE(timeout_ms, 0) AS is_silent"
+        return next(iter(self.query(select, "ORDER BY position DESC LIMIT 1")), {})
+
     def _user(self) -> str:
         if self._user_id is None:
             self._user_id = str(self.db.query("SELECT CURRENT_USER() AS id").rows[0]["id"])

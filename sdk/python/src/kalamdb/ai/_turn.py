@@ -164,11 +164,10 @@ def _may_follow(table: ChatTable, planned: _PlannedRows) -> bool:
     if own and not ends_with_attempt(planned.all_rows):
         table.apply(table.end_turn(last["id"], "stopped"))
         return False
-    select = "SELECT id, status, timeout_ms, TIMESTAMPDIFF(SECOND, _updated, NOW()) AS idle"
-    current = next(iter(table.query(select, "ORDER BY position DESC LIMIT 1")), {})
+    current = table.last_row()
     if (current.get("id"), current.get("status")) != (last["id"], "streaming"):
         return False
-    is_silent = current["idle"] * 1000 > (current["timeout_ms"] or 0)
+    is_silent = current["is_silent"]
     if own:  # as a stopped answer, the output of a dead writer would replace the old one
         table.apply(table.end_turn(last["id"], "error" if is_silent else "stopped"))
         return False
