@@ -85,15 +85,31 @@ async def test_a_stop_before_any_output_keeps_the_old_answer(
         yield from late
 
     await regenerate(answered, generate)
+    assert "late" not in answered.rows()[-1]["chunks"]
     await assert_kept(answered)
 
 
-async def test_a_stop_after_some_output_replaces_the_old_answer(answered: Chat) -> None:
-    answer = await answered.post(Script(*say("half")), question("q"), **REGENERATE)
+@pytest.mark.parametrize(
+    ("attempt", "shown", "kept"), [("new", "old", "old"), ("new", "new", "half"), ("old",) * 3]
+)
+async def test_after_a_stop_the_answer_that_the_page_shows_stays(
+    answered: Chat, attempt: str, shown: str, kept: str
+) -> None:
+    script = Script({"type": "start", "messageId": attempt}, *say("half"))
+    answer = await answered.post(script, question("q"), **REGENERATE)
     await answered.shows("half")
     answered.stop()
     await answered.wait(answer)
-    assert texts(answered.messages()) == ["q", "half"]
+    await answered.turn(say("next"), {**question(shown), "role": "assistant"}, question("more"))
+    assert texts(answered.history) == ["q", kept, "more"]
+    assert texts(answered.messages()) == ["q", kept, "more", "next"]
+
+
+@pytest.mark.parametrize("last", ["finish", "abort"])
+async def test_reasoning_and_data_alone_keep_the_old_answer(answered: Chat, last: str) -> None:
+    reasoning = [{**c, "type": c["type"].replace("text", "reasoning")} for c in say("hm")]
+    await regenerate(answered, [*reasoning, {"type": "data-note", "data": 1}, {"type": last}])
+    await assert_kept(answered)
 
 
 HANGING = """

@@ -142,7 +142,7 @@ async function run(t, server, seed) {
     },
     async stop(tab) {
       assert.equal(await tab.transport.stop("c"), true);
-      interrupt();
+      fail();
     },
     async routeDies() {
       await a.killRoute();

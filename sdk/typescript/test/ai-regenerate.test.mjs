@@ -93,23 +93,54 @@ test("a regenerate in an AI SDK chat", async (t) => {
     for (const late of [[], [...say("late"), finish]]) {
       const a = await answered(t);
       await a.turn(regenerate(), () => ReadableStream.from(async function* () {
+        yield* [{ type: "start", messageId: "new" }, { type: "reasoning-start", id: "r" }, { type: "reasoning-delta", id: "r", delta: "hm" }];
         yield* say("");
         await until(async () => (await a.rows()).at(-1).chunks.includes("text-delta"), "the empty text");
         assert.equal(await a.device().transport.stop("c"), true);
         yield* late;
       }()));
+      assert.doesNotMatch((await a.rows()).at(-1).chunks, /late/);
       await assertKept(a);
     }
   });
 
-  await t.test("replaces the old answer if it is stopped after some output", async (t) => {
-    const a = await answered(t);
-    const tab = a.device({ watch: true });
-    const ended = a.turn(regenerate(), say("half"));
-    await tab.shows("q", "half");
-    await tab.transport.stop("c");
-    await ended;
-    assert.deepEqual(texts(await a.messages()), ["q", "half"]);
+  await t.test("keeps the old answer after a stop, also if the writer is dead", async (t) => {
+    for (const [isDead, messageId] of [[false, "new"], [true, "new"], [false, "old"]]) {
+      const a = await answered(t);
+      const tab = a.device({ watch: true });
+      const ended = a.turn(regenerate(), [{ type: "start", messageId }, ...say("half")]);
+      await tab.shows("q", "half");
+      if (isDead) await a.killRoute();
+      await tab.transport.stop("c");
+      await Promise.all([ended, tab.shows("q", "old")]);
+      await a.turn(request(...tab.chat.messages, question("more")), [finish]);
+      assert.deepEqual(texts(a.history), ["q", "old", "more"]);
+    }
+  });
+
+  await t.test("gives the model a stopped attempt if a page without watch goes on from it", async (t) => {
+    for (const next of ["more", undefined]) {
+      const a = app(t, server);
+      const tab = a.device();
+      await tab.turn("q", "old");
+      const sent = tab.chat.regenerate();
+      (await a.nextCall()).say("half");
+      await tab.shows("q", "half");
+      await tab.transport.stop("c");
+      await sent;
+      assert.deepEqual(await tab.turn(next ?? tab.chat.sendMessage(), "next"), next ? ["q", "half", next] : ["q", "half"]);
+      assert.deepEqual(await tab.stored(), texts(tab.chat.messages));
+    }
+  });
+
+  await t.test("keeps the old answer if the new one has only reasoning and data", async (t) => {
+    for (const last of [finish, { type: "abort" }]) {
+      const a = await answered(t);
+      await a.turn(regenerate(), [{ type: "start", messageId: "new" }, { type: "reasoning-start", id: "r" },
+        { type: "reasoning-delta", id: "r", delta: "hm" }, { type: "data-note", data: 1 }, last]);
+      await a.turn(request(answer("new"), question("more")), [finish]);
+      assert.deepEqual(texts(a.history), ["q", "old", "more"]);
+    }
   });
 
   await t.test("keeps the old answer after kill -9 of the writer", async (t) => {

@@ -95,7 +95,7 @@ function checkLimit(name: string, value: number, min: number): void {
 }
 
 const hasCall = (lines: string): boolean => lines.includes('"toolCallId"');
-const hasText = (lines: string): boolean => /"delta":"[^"]/.test(lines);
+const hasText = (lines: string): boolean => lines.split("\n").some((line) => line.includes('"type":"text-delta"') && /"delta":"[^"]/.test(line));
 
 /** Starts the stream of an answer. */
 type OpenStream = (abortSignal: AbortSignal) => Promise<ReadableStream<UIMessageChunk>>;
@@ -232,7 +232,7 @@ class AnswerWriter {
   /** Text that arrives after a stop must not replace the old answer of a regenerate. A tool call is always stored. */
   private async appendLines(lines: string): Promise<void> {
     const { table, turn } = this;
-    const onlyIfRunning = this.awaitsOutput && !hasCall(lines);
+    const onlyIfRunning = this.awaitsOutput && hasText(lines) && !hasCall(lines);
     const { rowCount } = await table.query(`UPDATE ${table.name} SET chunks = CONCAT(chunks, $3) WHERE chat_id = $1 AND id = $2` +
       (onlyIfRunning ? " AND status = 'streaming'" : ""), turn.rowId, lines);
     if (onlyIfRunning && rowCount === 0) {
@@ -241,7 +241,7 @@ class AnswerWriter {
       return;
     }
     this.written += lines;
-    this.awaitsOutput = onlyIfRunning && !hasText(lines);
+    this.awaitsOutput &&= !onlyIfRunning && !hasCall(lines);
   }
 
   /** The error's message is not stored, because it may contain secrets. */

@@ -31,23 +31,37 @@ export function isSilent(row: LastRow): boolean {
   return row.status === "streaming" && row.idle_seconds * 1000 > (row.timeout_ms ?? 0);
 }
 
+/** Reports whether a message has text, a file or a tool call. Reasoning and data alone are not an answer. */
 function hasOutput({ parts }: UIMessage): boolean {
-  return parts.some((part) => part.type === "text" || part.type === "reasoning" ? part.text !== "" : part.type !== "step-start");
+  return parts.some((part) => part.type === "text" ? part.text !== "" : part.type === "file" || isToolUIPart(part));
 }
 
 async function hasFailed(attempt: MessageRow): Promise<boolean> {
   if (attempt.status === "streaming") return false;
   const message = await messageOf(attempt);
-  return !message.parts.some(isToolUIPart) && (attempt.status === "error" || !hasOutput(message));
+  return !message.parts.some(isToolUIPart) && (attempt.status !== "done" || !hasOutput(message));
 }
 
 /** Returns the rows that make up the chat. Of each regenerate, these are either the old rows or the attempt. */
-export async function visibleRows(stored: MessageRow[]): Promise<MessageRow[]> {
+export async function visibleRows(stored: MessageRow[], adopted?: MessageRow): Promise<MessageRow[]> {
   const rows = stored.map(unwrapped);
   const attempts = new Set(rows.map((row) => row.replacedBy));
   const hasFailedAt = new Map<number | undefined, boolean>();
-  for (const row of rows) if (attempts.has(row.position)) hasFailedAt.set(row.position, await hasFailed(row));
+  for (const row of rows) if (attempts.has(row.position)) hasFailedAt.set(row.position, row.id !== adopted?.id && await hasFailed(row));
   return rows.filter((row) => hasFailedAt.get(row.position) !== true && hasFailedAt.get(row.replacedBy) !== false);
+}
+
+/**
+ * Returns the last row if it is a stopped attempt with output, and a request of its author has its
+ * message. That page still shows the attempt, for example without `watch`, so the model must get it.
+ */
+export async function adoptedAttempt(rows: MessageRow[], shownIds: Set<string>, caller: string | undefined): Promise<MessageRow | undefined> {
+  const last = rows.at(-1);
+  if (last?.status !== "stopped" || last.author !== caller || !endsWithAttempt(rows)) return undefined;
+  const message = await messageOf(last);
+  // If the attempt has reused an id, the page may be showing the old answer.
+  const old = await Promise.all(rows.map(unwrapped).filter((row) => row.replacedBy === last.position).map((row) => messageOf(row)));
+  return hasOutput(message) && shownIds.has(message.id) && !old.some((m) => m.id === message.id) ? last : undefined;
 }
 
 /** Returns the rows for a reader that can't wait for a timeout. An attempt whose writer is silent counts as failed. */
@@ -100,7 +114,7 @@ export function deleteAside(table: ChatTable, attempt: number): Statement {
 export function concludeAttempt(table: ChatTable, attempt: number, message: UIMessage): Statement[] {
   if (!hasOutput(message)) return [];
   const deletion = deleteAside(table, attempt);
-  const succeeded = message.parts.some(isToolUIPart) ? "" : " AND a.status <> 'error'";
+  const succeeded = message.parts.some(isToolUIPart) ? "" : " AND a.status = 'done'";
   return [{ ...deletion,
     sql: `${deletion.sql} AND EXISTS (SELECT 1 FROM ${table.name} a WHERE a.chat_id = $1 AND a.position = ${attempt}${succeeded})` }];
 }

@@ -8,7 +8,7 @@ import { hashesIn, withoutLinks, type ChatFiles } from "./files.js";
 import { windowStart } from "./history.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
-import { deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
+import { adoptedAttempt, deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
 import { closeCalls, notRunText, withToolResults } from "./state.js";
 import { StoredChat } from "./stored-chat.js";
 import type { ChatTable, MessageRow } from "./table.js";
@@ -77,23 +77,24 @@ interface PlannedRows {
 
 /** Plans a request, and reads only the rows that it and the model need. Returns undefined if the chat has changed. */
 async function planRows(
-  chat: StoredChat, request: ChatRequest, maxMessages: number, skipped = windowStart(chat.length - 2, maxMessages),
+  chat: StoredChat, request: ChatRequest, caller: string | undefined, maxMessages: number,
+  skipped = windowStart(chat.length - 2, maxMessages),
 ): Promise<PlannedRows | undefined> {
   const allRows = await chat.rows(skipped);
   if (!allRows) return undefined;
-  const rows = await visibleRows(allRows);
-  const stored = await Promise.all(rows.map((row) => messageOf(row)));
   const ids = new Set(request.messages.map((m) => m.id));
+  const rows = await visibleRows(allRows, await adoptedAttempt(allRows, ids, caller));
+  const stored = await Promise.all(rows.map((row) => messageOf(row)));
   // Unless one of the request's messages is among these, the others may be old rather than new.
   // If the first row is hidden, some skipped ones may be too, and must not count as messages.
   const needsAll = !stored.some((m) => ids.has(m.id)) || rows[0]?.id !== allRows[0]?.id;
-  if (skipped > 0 && needsAll) return planRows(chat, request, maxMessages, 0);
+  if (skipped > 0 && needsAll) return planRows(chat, request, caller, maxMessages, 0);
   // A page that still shows a failed attempt can't name the message that it wants to replace.
   const aside = rows.findIndex((row) => row.replacedBy === allRows.at(-1)!.position);
   const isRetry = request.trigger === "regenerate-message" && stored[aside - 1]?.id === request.messages.at(-1)!.id;
   const plan = planRequest(stored, rows.at(-1)?.status === "streaming", isRetry ? { ...request, messageId: stored[aside]!.id } : request);
   const start = windowStart(skipped + plan.keep + plan.added.length + (plan.base ? 1 : 0), maxMessages);
-  return start < skipped ? planRows(chat, request, maxMessages, start) : { plan, skipped, allRows, rows, stored, start: start - skipped };
+  return start < skipped ? planRows(chat, request, caller, maxMessages, start) : { plan, skipped, allRows, rows, stored, start: start - skipped };
 }
 
 /** Returns undefined if the chat has changed, and must be read again. */
@@ -101,7 +102,7 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const user = await table.user();
   const caller = table.options.group ? user : undefined;
   const chat = await StoredChat.open(table, { user, maxBytes: options.cacheBytes });
-  const planned = await planRows(chat, request, options.maxMessages);
+  const planned = await planRows(chat, request, caller, options.maxMessages);
   if (!planned) return undefined;
   const { plan, skipped, allRows, rows, stored, start } = planned;
   const last = allRows.at(-1);
@@ -111,7 +112,7 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   }
   if (last?.status === "streaming") {
     if (last.author === caller) {
-      // As a stopped answer, the output of a dead writer would replace the old one.
+      // As a stopped answer, the output of a dead writer could replace the old one.
       const attempt = endsWithAttempt(allRows) ? await table.lastRow() : undefined;
       await table.apply(table.endTurn(last.id, attempt && isSilent(attempt) ? "error" : "stopped"));
       return undefined;

@@ -34,10 +34,10 @@ def ends_with_attempt(rows: list[Row]) -> bool:
 
 
 def _has_output(message: Message) -> bool:
+    """Report whether it has text, a file or a call. Reasoning and data alone are not an answer."""
     return any(
-        part["text"] != "" if part["type"] in ("text", "reasoning") else True
+        part["text"] != "" if part["type"] == "text" else part["type"] == "file" or is_call(part)
         for part in message["parts"]
-        if part["type"] != "step-start"
     )
 
 
@@ -46,14 +46,35 @@ def _has_failed(attempt: Row) -> bool:
         return False
     message = message_of(attempt, gone_on=False)
     has_call = any(map(is_call, message["parts"]))
-    return not has_call and (attempt["status"] == "error" or not _has_output(message))
+    return not has_call and (attempt["status"] != "done" or not _has_output(message))
 
 
-def visible_rows(stored: list[Row]) -> list[Row]:
+def adopted_attempt(rows: list[Row], shown_ids: set[str], author: str | None) -> Row | None:
+    """Return the last row if it is a stopped attempt with output that its author's request has.
+
+    That page still shows the attempt, for example without `watch`, so the model must get it.
+    """
+    if not ends_with_attempt(rows):
+        return None
+    last = rows[-1]
+    if last["status"] != "stopped" or last.get("author") != author:
+        return None
+    message = message_of(last, gone_on=False)
+    # If the attempt has reused an id, the page may be showing the old answer.
+    old = (row for row in map(unwrapped, rows) if row.get("replaced_by") == last["position"])
+    old_ids = {message_of(row, gone_on=True)["id"] for row in old}
+    return last if _has_output(message) and message["id"] in shown_ids - old_ids else None
+
+
+def visible_rows(stored: list[Row], adopted: Row | None) -> list[Row]:
     """Return the rows that make up the chat: of each regenerate, the old rows or the attempt."""
     rows = [unwrapped(row) for row in stored]
     attempts = {row.get("replaced_by") for row in rows}
-    failed = {row["position"]: _has_failed(row) for row in rows if row["position"] in attempts}
+    failed = {
+        row["position"]: row is not adopted and _has_failed(row)
+        for row in rows
+        if row["position"] in attempts
+    }
     shown = (row for row in rows if not failed.get(row["position"]))
     return [row for row in shown if failed.get(row.get("replaced_by"), True)]
 
@@ -98,5 +119,5 @@ def conclude_attempt(table: ChatTable, attempt: int, message: Message) -> Iterat
     if _has_output(message):
         sql, params = delete_aside(table, attempt)
         row = f"SELECT 1 FROM {table.name} a WHERE a.chat_id = $1 AND a.position = {attempt}"
-        succeeded = "" if any(map(is_call, message["parts"])) else " AND a.status <> 'error'"
+        succeeded = "" if any(map(is_call, message["parts"])) else " AND a.status = 'done'"
         yield f"{sql} AND EXISTS ({row}{succeeded})", params

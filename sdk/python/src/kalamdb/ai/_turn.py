@@ -13,6 +13,7 @@ from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
 from kalamdb.ai._reducer import Message, pick
 from kalamdb.ai._regenerate import (
+    adopted_attempt,
     delete_aside,
     ends_with_attempt,
     restore_aside,
@@ -78,18 +79,19 @@ def begin_turn(table: ChatTable, files: ChatFiles, request: ChatRequest, options
 
 
 def _plan_rows(
-    chat: StoredChat, request: ChatRequest, max_messages: int | None, skipped: int
+    chat: StoredChat, request: ChatRequest, author: str | None, max_messages: int | None, skipped: int
 ) -> _PlannedRows | None:
     """Plan a request, reading only the rows that it and the model need."""
     if (all_rows := chat.rows(skipped)) is None:
         return None
-    rows = visible_rows(all_rows)
+    ids = {message["id"] for message in request.messages}
+    rows = visible_rows(all_rows, adopted_attempt(all_rows, ids, author))
     stored = [message_of(row, gone_on=row is not all_rows[-1]) for row in rows]
     # Unless one of the request's messages is among these, the others may be old rather than new.
-    has_none = {m["id"] for m in request.messages}.isdisjoint(m["id"] for m in stored)
+    has_none = ids.isdisjoint(m["id"] for m in stored)
     # If the first row is hidden, some skipped ones may be too, and must not count as messages.
     if skipped and (has_none or rows[0]["id"] != all_rows[0]["id"]):
-        return _plan_rows(chat, request, max_messages, 0)
+        return _plan_rows(chat, request, author, max_messages, 0)
     # A page that still shows a failed attempt can't name the message that it wants to replace.
     aside = [i for i, row in enumerate(rows) if row.get("replaced_by") == all_rows[-1]["position"]]
     question = stored[aside[0] - 1]["id"] if aside and aside[0] > 0 else None
@@ -98,7 +100,7 @@ def _plan_rows(
     plan = plan_request(stored, bool(rows) and rows[-1]["status"] == "streaming", request)
     start = window_start(skipped + plan.keep + len(plan.added) + bool(plan.base), max_messages)
     if start < skipped:
-        return _plan_rows(chat, request, max_messages, start)
+        return _plan_rows(chat, request, author, max_messages, start)
     return _PlannedRows(plan, all_rows, rows, stored, skipped, start - skipped)
 
 
@@ -108,7 +110,7 @@ def _try_turn(
     """Return None if the chat has changed, and must be read again."""
     chat = StoredChat(table, options.cache_bytes)
     skipped = window_start(len(chat) - 2, options.max_messages)
-    if (planned := _plan_rows(chat, request, options.max_messages, skipped)) is None:
+    if (planned := _plan_rows(chat, request, table.author, options.max_messages, skipped)) is None:
         return None
     plan, rows, author = planned.plan, planned.rows, table.author
     last = planned.all_rows[-1] if planned.all_rows else None
@@ -168,7 +170,7 @@ def _may_follow(table: ChatTable, planned: _PlannedRows) -> bool:
     if (current.get("id"), current.get("status")) != (last["id"], "streaming"):
         return False
     is_silent = current["is_silent"]
-    if own:  # as a stopped answer, the output of a dead writer would replace the old one
+    if own:  # as a stopped answer, the output of a dead writer could replace the old one
         table.apply(table.end_turn(last["id"], "error" if is_silent else "stopped"))
         return False
     if not is_silent:

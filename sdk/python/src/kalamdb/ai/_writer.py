@@ -34,7 +34,7 @@ _MAX_PENDING = 1 << 20  # the unwritten characters above which no more chunks ar
 _HEARTBEATS_PER_TIMEOUT = 6
 _MESSAGE_ID_WAIT = 0.5  # seconds; a transport of release 0.3 reads the answer's id only once
 _CALL = '"toolCallId"'  # occurs in the chunks of a tool call
-_TEXT = re.compile(r'"delta":"[^"]')  # matches a chunk that adds text or reasoning
+_TEXT = re.compile(r'^(?=.*"type":"text-delta").*"delta":"[^"]', re.MULTILINE)  # adds text
 
 
 def uncancellable() -> Future[Any]:
@@ -166,11 +166,11 @@ class Writer:
     def _append_lines(self, lines: str) -> None:
         sql, params = self._table.update(self._turn.row_id, "chunks = CONCAT(chunks, $3)", lines)
         # Text that arrives after a stop must not replace the old answer. A call is always stored.
-        if not self._awaits_output or _CALL in lines:
+        if not self._awaits_output or _CALL in lines or not _TEXT.search(lines):
             self._table.apply((sql, params))
-            self._awaits_output = False
+            self._awaits_output &= _CALL not in lines
         elif self._table.db.query(f"{sql} AND status = 'streaming'", params).row_count:
-            self._awaits_output = not _TEXT.search(lines)
+            self._awaits_output = False
         else:
             self._end("stopped")
             with self._changed:  # no chunk is accepted from now on
