@@ -99,6 +99,8 @@ class _Handler(BaseHTTPRequestHandler):
                 self.rfile.read(1)
                 self.server.hung_up.set()
                 return
+            if item.get("cut"):  # the stream ends cleanly, but too early
+                return
             yield {"type": "response.output_item.done", "output_index": index, "item": item}
         yield {
             "type": "response.completed",

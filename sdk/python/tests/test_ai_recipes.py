@@ -230,6 +230,18 @@ async def test_the_error_of_a_provider_is_reported_and_not_stored(
     assert "secret" not in str(chat.rows())
 
 
+async def test_a_cut_stream_fails_and_replaces_nothing(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    for text, trigger in (("Once", "submit-message"), ("Twice", "regenerate-message")):
+        model.reply({**says(text), "cut": True})
+        await chat.turn(generate, question("Tell"), trigger=trigger)
+        assert chat.rows()[-1]["status"] == "error"
+        chat.errors.pop()
+    await chat.turn([], question("Go on"))
+    assert texts(chat.history) == ["Tell", "Once", "Go on"]
+
+
 async def test_a_graph_of_ones_own(chat: Chat) -> None:
     paid = []
 

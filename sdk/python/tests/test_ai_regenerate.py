@@ -225,3 +225,15 @@ async def test_release_0_5_sees_an_empty_answer_in_the_same_columns(answered: Ch
     empty = '"id":"replaced","role":"assistant","parts":[]'
     wrapped = f'{{"replacedBy":{attempt["position"]},{empty},"message":{before["message"]}}}'
     assert aside == {**before, "message": wrapped}
+
+
+async def test_a_finish_without_a_reason_keeps_the_old_answer(chat: Chat) -> None:
+    end: list[Chunk] = [{"type": "text-end", "id": "t"}, {"type": "finish", "finishReason": "other"}]
+    await chat.turn([*OLD, *end], question("q"))
+    assert (chat.rows()[-1]["status"], chat.errors) == ("done", [])
+    await regenerate(chat, [*say("cut"), *end])
+    assert "finish reason 'other'" in str(chat.errors.pop())
+    await assert_kept(chat)
+    await chat.turn([*say("cut"), end[1]], question("last"))
+    assert "finish reason 'other'" in str(chat.errors.pop())
+    assert chat.rows()[-1]["status"] == "error"

@@ -82,6 +82,26 @@ test("a regenerate in an AI SDK chat", async (t) => {
     await assertKept(a);
   });
 
+  await t.test("keeps the old answer unless the provider says that the new one is finished", async (t) => {
+    const a = app(t, server);
+    const tab = a.device();
+    for (const [send, text] of [[() => tab.chat.sendMessage({ text: "q" }), "old"], [() => tab.chat.regenerate(), "cut"]]) {
+      const sent = send();
+      (await a.nextCall()).finish(text, "other");
+      await Promise.all([sent, a.finished()]);
+      assert.deepEqual([await tab.stored(), tab.chat.status], [["q", "old"], text === "old" ? "ready" : "error"]);
+    }
+    assert.match(String(a.errors), /finish reason "other"/);
+  });
+
+  await t.test("is not needed to notice a stream that was cut in a text", async (t) => {
+    for (const [finishReason, status] of [["other", "error"], ["error", "error"], ["length", "done"], [undefined, "done"]]) {
+      const a = chunksApp(t, server);
+      await a.turn(request(question("q")), [...say("cut"), { ...finish, finishReason }]);
+      assert.deepEqual([(await a.rows())[1].status, texts(await a.messages())], [status, ["q", "cut"]]);
+    }
+  });
+
   await t.test("keeps the old answer after a throw", async (t) => {
     const a = await answered(t);
     await a.turn(regenerate(), () => assert.fail("no key"));

@@ -117,6 +117,9 @@ class AnswerWriter {
   /** Whether this is the attempt of a regenerate, and has stored no text or tool call yet. */
   private awaitsOutput: boolean;
   private hasStart = false;
+  private finishReason: string | undefined;
+  /** The number of text and reasoning parts that have started but not ended. */
+  private openParts = 0;
   private onChunk = (): void => undefined;
 
   constructor(
@@ -165,7 +168,8 @@ class AnswerWriter {
     signal.addEventListener("abort", cancel);
     for (;;) {
       const { done, value: chunk } = await reader.read();
-      if (done || signal.aborted) return;
+      if (signal.aborted) return;
+      if (done) return this.checkFinished();
       if (typeof chunk?.type !== "string") {
         throw new TypeError("generate must return a stream of UI message chunks, such as toUIMessageStream()");
       }
@@ -173,10 +177,27 @@ class AnswerWriter {
       if (chunk.type === "abort") return this.end("stopped");
       if (chunk.type === "start") await this.adoptId(chunk.messageId);
       if (signal.aborted) return;
+      if (chunk.type === "finish") this.finishReason = chunk.finishReason;
+      if (chunk.type === "text-start" || chunk.type === "reasoning-start") this.openParts++;
+      if (chunk.type === "text-end" || chunk.type === "reasoning-end") this.openParts--;
       this.onChunk();
       // Readers take the id from the base.
       this.append(`${JSON.stringify(chunk.type === "start" ? { ...chunk, messageId: undefined } : chunk)}\n`);
       if (this.pending.length > maxPending) await this.appending;
+    }
+  }
+
+  /**
+   * Throws if the provider has not finished the answer. The reason "other" stands both for a cut
+   * stream and for a provider that never gives a reason. So it fails an answer only if a part was
+   * cut too, or if the answer would replace another.
+   */
+  private checkFinished(): void {
+    const reason = this.finishReason;
+    const isUnconfirmed = reason === "other" || reason === "unknown";
+    if (reason === "error" || (isUnconfirmed && (this.openParts > 0 || this.turn.isAttempt))) {
+      throw new Error(`the model's stream ended with the finish reason "${reason}", so the answer may be cut; ` +
+        "if this provider never gives a reason, pass sendFinish: false to toUIMessageStream");
     }
   }
 

@@ -15,6 +15,8 @@ from kalamdb.ai._reducer import Chunk, Message, Part, is_call, tool_name
 from kalamdb.ai._resume import Resumption, original, result_text, steps
 
 _KEY = "langchain"  # in providerMetadata
+# The names under which providers report the end of a response, in its metadata.
+_END_REASONS = ("finish_reason", "stop_reason", "stopReason", "done_reason", "status")
 
 
 async def run_langgraph(
@@ -64,7 +66,7 @@ async def run_langgraph(
         command = Command(resume={interrupts[c]: {"type": "approve"} for c in approved})
     for call_id, interrupt_id in interrupts.items():
         yield {"type": "tool-approval-request", "toolCallId": call_id, "approvalId": interrupt_id}
-    yield {"type": "finish"}
+    yield {"type": "finish", **({"finishReason": "other"} if translator.lacks_reason else {})}
 
 
 class _Translator:
@@ -73,6 +75,7 @@ class _Translator:
     def __init__(self, model_node: str, approved: set[str]) -> None:
         self.approved = approved
         self.interrupts: dict[str, str] = {}  # their ids, by the id of the call
+        self.lacks_reason = False  # whether a provider gave no reason for the last response's end
         self._model_node = model_node
         self._running = set(approved)
         self._streamed: list[tuple[str, object]] = []  # the type and index of the step's blocks
@@ -114,6 +117,11 @@ class _Translator:
 
     def _end_step(self, message: Any) -> Iterator[Chunk]:
         """End the parts with the ids and signatures that only the complete message has."""
+        origin = message.response_metadata
+        self.lacks_reason = "model_provider" in origin and not any(map(origin.get, _END_REASONS))
+        # The Responses API always gives one. LangChain would run a call whose input was cut.
+        if self.lacks_reason and str(origin.get("id")).startswith("resp_"):
+            raise RuntimeError("the model's stream ended before its response was complete")
         self.approved.clear()
         blocks = message.content_blocks
         texts = [block for block in blocks if block["type"] in ("text", "reasoning")]

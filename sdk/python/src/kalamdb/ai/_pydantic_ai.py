@@ -30,6 +30,8 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
         try:
             async with aclosing(adapter.run_stream_native(**options)) as native:
                 async for event in native:
+                    if event.event_kind == "agent_run_result":
+                        _check_complete(event.result.response)
                     yield event
         except Exception as error:
             failure = error
@@ -49,3 +51,8 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
                 continue
             turn.approved.pop(chunk.get("toolCallId"), None)
             yield chunk
+
+
+def _check_complete(response: Any) -> None:
+    if response.state == "incomplete" and response.finish_reason is None:
+        raise RuntimeError("the model's stream ended before its response was complete")

@@ -65,6 +65,8 @@ class Writer:
         self._pending_size = 0
         self._pending_stored: Future[None] | None = None
         self._has_start = False
+        self._finish_reason: object = None
+        self._open_parts = 0  # text and reasoning that has started but not ended
         self._new_id: str | None = None
 
     def run(
@@ -132,6 +134,10 @@ class Writer:
                 self._has_start = True
                 if message_id and not self._turn.base["parts"]:
                     self._new_id = str(message_id)
+            if chunk["type"] == "finish":
+                self._finish_reason = chunk.get("finishReason")
+            self._open_parts += chunk["type"] in ("text-start", "reasoning-start")
+            self._open_parts -= chunk["type"] in ("text-end", "reasoning-end")
             self._pending.append(line)
             self._pending_size += len(line)
             self._changed.notify()
@@ -203,10 +209,22 @@ class Writer:
                 self._end("stopped")
 
     def _on_end(self, error: BaseException | None) -> None:
+        if error is None and self._may_be_cut():
+            error = RuntimeError(
+                f"the model's stream ended with the finish reason {self._finish_reason!r}, so the "
+                "answer may be cut; if this provider never gives a reason, omit the finish chunk"
+            )
         if error is None:
             self._end("done")
         elif self._status == "streaming":
             self._fail(error)
+
+    def _may_be_cut(self) -> bool:
+        # "other" stands both for a cut stream and for a provider that never gives a reason. So it
+        # fails an answer only if a part was cut too, or if the answer would replace another.
+        if self._finish_reason in ("other", "unknown"):
+            return self._open_parts > 0 or self._turn.is_attempt
+        return self._finish_reason == "error"
 
     def _fail(self, error: BaseException) -> None:
         # The error's message is not stored, because it may contain secrets.
