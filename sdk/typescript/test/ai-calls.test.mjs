@@ -67,6 +67,17 @@ test("the open tool calls of an AI SDK chat", async (t) => {
     }
   });
 
+  await t.test("are closed when the answer continues with only one of the decisions", async (t) => {
+    const asks = (id) => [call(id), { type: "tool-approval-request", toolCallId: id, approvalId: id }];
+    const a = scripted(t, server, ...asks("one"), ...asks("two"), call("device"), finish);
+    const tab = a.device();
+    await tab.chat.sendMessage({ text: "q" });
+    await tab.chat.addToolApprovalResponse({ id: "one", approved: true });
+    assert.deepEqual(outcomes(await a.history(tab)), ["approval-responded", "not run", "interrupted"]);
+    assert.equal(outcomes(tab.chat.messages)[1], "not run");
+    assert.deepEqual(outcomes(await tab.transport.loadMessages("c")), ["interrupted", "not run", "interrupted"]);
+  });
+
   await t.test("keep a result that the device had before the stop, and send it with the next message", async (t) => {
     const a = scripted(t, server, call("device"));
     const tab = a.device({ watch: true,

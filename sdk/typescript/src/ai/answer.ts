@@ -134,6 +134,7 @@ class AnswerWriter {
   async run(open: OpenStream): Promise<void> {
     const { signal } = this.abort;
     const polling = this.poll();
+    for (const chunk of this.turn.firstChunks) this.append(`${JSON.stringify(chunk)}\n`);
     const heartbeat = setInterval(() => this.appending ?? this.append("\n"), this.timeoutMs / heartbeatsPerTimeout);
     // A generator that ignores the signal must not keep the answer open.
     await new Promise((resolve) => {

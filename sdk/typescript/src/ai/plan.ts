@@ -1,7 +1,7 @@
 // Decides what a request of the transport does to a chat.
-import { isToolUIPart, type UIMessage } from "ai";
+import { isToolUIPart, type UIMessage, type UIMessageChunk } from "ai";
 import { unsentMessages } from "./messages.js";
-import { closeCalls, decidedCalls, withToolResults } from "./state.js";
+import { closeCalls, closeWaitingCalls, decidedCalls, notRunChunks, withToolResults } from "./state.js";
 
 /** The body that the AI SDK's transports post. */
 export interface ChatRequest {
@@ -48,6 +48,8 @@ export interface Plan {
   added: UIMessage[];
   /** The answer that continues, with the device's tool results and approvals. */
   base?: UIMessage;
+  /** The chunks that show the sender which of the calls in `base` were closed. */
+  firstChunks?: UIMessageChunk[];
 }
 
 /**
@@ -67,13 +69,14 @@ export function planRequest(stored: UIMessage[], running: boolean, request: Chat
       if (last.parts.some((part) => isToolUIPart(part) && part.state.startsWith("approval-"))) {
         throw new Refusal(409, "the request for this approval is not stored, or its chat was deleted; send a new message");
       }
-      return { keep: 0, added: messages.slice(0, -1), base: last };
+      return { keep: 0, added: messages.slice(0, -1), base: closeWaitingCalls(last) };
     }
     if (ids.at(-1) !== last.id) throw outdated;
     const answer = stored.at(-1)!;
     const base = withToolResults(answer, last);
     if (base === answer && (running || repliesToClosedCall(answer, last))) throw outdated;
-    return { keep: ids.length - 1, added: [], base: base === answer ? closeCalls(answer, "followed") : base };
+    if (base === answer) return { keep: ids.length - 1, added: [], base: closeCalls(answer, "followed") };
+    return { keep: ids.length - 1, added: [], base: closeWaitingCalls(base), firstChunks: notRunChunks(base) };
   }
   const index = ids.indexOf(last.id);
   if (index < 0) { // a new message

@@ -89,6 +89,18 @@ export function closeCalls<M extends UIMessage>(message: M, ending: Ending, appr
   });
 }
 
+/** Closes the calls that still wait for the user when their answer continues, because the model needs a result for each. */
+export function closeWaitingCalls<M extends UIMessage>(message: M): M {
+  const closed = closeCalls(message, "followed");
+  return mapCalls(message, (part) => part.state === "approval-responded" ? part : closed.parts[message.parts.indexOf(part)]!);
+}
+
+/** Returns the chunks that withdraw a message's requests for approval from a page. */
+export function notRunChunks(message: UIMessage): UIMessageChunk[] {
+  return message.parts.filter(isToolUIPart).filter((part) => part.state === "approval-requested")
+    .map(({ toolCallId }) => ({ type: "tool-output-error", toolCallId, errorText: notRunText }));
+}
+
 /**
  * Returns the chunks that do the same as {@link closeCalls}. With `keepRunning`, they leave out
  * the calls that the device may be running, whose results they would overwrite.

@@ -1,5 +1,5 @@
 // Applies a request of the transport to the stored history, and creates the row of its answer.
-import { generateId, safeValidateUIMessages, type UIMessage } from "ai";
+import { generateId, safeValidateUIMessages, type UIMessage, type UIMessageChunk } from "ai";
 import { KalamError } from "../errors.js";
 import { newID } from "../ids.js";
 import type { Statement } from "../requests.js";
@@ -34,6 +34,8 @@ export interface Turn {
   position: number;
   /** The message that the chunks extend. It has parts if the answer continues after a tool call. */
   base: UIMessage;
+  /** The chunks that precede the model's. */
+  firstChunks: UIMessageChunk[];
   /** The history for the model, with references to files. */
   messages: UIMessage[];
   /** The user who asked. */
@@ -155,7 +157,8 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const hidden = allRows.filter((row) => !visibleIds.has(row.id)).map(unwrapped);
   const removedFiles = hashesIn([...removed, ...await Promise.all(hidden.map((row) => messageOf(row)))]);
   const isAttempt = !plan.base && added.length === 0 && !removed.every(isEmptyAnswer);
-  const turn = { rowId: newID(), position: top + added.length + 1, base, messages, user, removedFiles, isAttempt };
+  const { firstChunks = [] } = plan;
+  const turn = { rowId: newID(), position: top + added.length + 1, base, firstChunks, messages, user, removedFiles, isAttempt };
 
   const messageRows = [
     ...changed.filter((row) => !isEmptyAnswer(row.message)),

@@ -1,10 +1,10 @@
 """Decides what a request of the transport does to a chat."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from kalamdb.ai._reducer import Message, is_call
+from kalamdb.ai._reducer import Chunk, Message, is_call
 from kalamdb.ai._request import ChatRequest, Refusal
-from kalamdb.ai._state import close_calls, with_tool_results
+from kalamdb.ai._state import close_calls, close_waiting_calls, not_run_chunks, with_tool_results
 
 
 @dataclass(frozen=True)
@@ -14,6 +14,8 @@ class Plan:
     added: list[Message]
     base: Message | None = None
     """The answer that continues, with the device's tool results and approvals."""
+    first_chunks: list[Chunk] = field(default_factory=list)
+    """The chunks that show the sender which of the calls in `base` were closed."""
 
 
 def _outdated() -> Refusal:
@@ -53,7 +55,7 @@ def _plan_continuation(stored: list[Message], running: bool, messages: list[Mess
         if any(state.startswith("approval-") for state in _call_states(last)):
             problem = "the request for this approval is not stored, or its chat was deleted"
             raise Refusal(409, f"{problem}; send a new message")
-        return Plan(0, messages[:-1], last)
+        return Plan(0, messages[:-1], close_waiting_calls(last))
     answer = stored[-1]
     if answer["id"] != last["id"]:
         raise _outdated()
@@ -61,8 +63,8 @@ def _plan_continuation(stored: list[Message], running: bool, messages: list[Mess
     if base is answer:
         if running or _replies_to_closed_call(answer, last):
             raise _outdated()
-        base = close_calls(answer, "done", gone_on=True)
-    return Plan(len(stored) - 1, [], base)
+        return Plan(len(stored) - 1, [], close_calls(answer, "done", gone_on=True))
+    return Plan(len(stored) - 1, [], close_waiting_calls(base), not_run_chunks(base))
 
 
 def _call_states(message: Message) -> list[str]:

@@ -9,7 +9,7 @@ Three rules make an approved tool run at most once:
 No function changes its argument, and each returns the argument itself if nothing differs.
 """
 
-from kalamdb.ai._reducer import Message, Part, is_call, map_parts, pick, tool_name
+from kalamdb.ai._reducer import Chunk, Message, Part, is_call, map_parts, pick, tool_name
 
 INTERRUPTED = "The tool call was interrupted. It may or may not have taken effect."
 NOT_RUN = "The tool was not run, because the chat went on before the approval was sent."
@@ -90,6 +90,24 @@ def close_calls(
 ) -> Message:
     """Apply `close_call` to each call of a message."""
     return map_parts(message, is_call, lambda call: close_call(call, status, gone_on, if_approved))
+
+
+def close_waiting_calls(message: Message) -> Message:
+    """Close the calls that still wait for the user when their answer continues."""
+
+    def close(call: Part) -> Part:
+        return call if _state(call) == "approval-responded" else close_call(call, "done", True)
+
+    return map_parts(message, is_call, close)
+
+
+def not_run_chunks(message: Message) -> list[Chunk]:
+    """Return the chunks that withdraw a message's requests for approval from a page."""
+    return [
+        {"type": "tool-output-error", "toolCallId": part["toolCallId"], "errorText": NOT_RUN}
+        for part in message["parts"]
+        if is_call(part) and _state(part) == "approval-requested"
+    ]
 
 
 def finished(message: Message, status: str) -> Message:

@@ -11,7 +11,7 @@ from kalamdb.ai._history import window_start
 from kalamdb.ai._json import encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
-from kalamdb.ai._reducer import Message, pick
+from kalamdb.ai._reducer import Chunk, Message, pick
 from kalamdb.ai._regenerate import (
     adopted_attempt,
     delete_aside,
@@ -38,6 +38,8 @@ class Turn:
     position: int
     base: Message
     """The message that the chunks extend. It has parts if the answer continues."""
+    first_chunks: list[Chunk]
+    """The chunks that precede the model's."""
     messages: list[Message]
     """The history for the model, with references to files."""
     removed_files: list[str]
@@ -134,7 +136,7 @@ def _try_turn(
     hidden = [unwrapped(row) for row in planned.all_rows if row["id"] not in visible_ids]
     removed_files = hashes_in([*removed, *(message_of(row, gone_on=True) for row in hidden)])
     is_attempt = not plan.base and not added and not all(map(is_empty_answer, removed))
-    turn = Turn(_new_id(), top + len(added) + 1, base, messages, removed_files, is_attempt)
+    turn = Turn(_new_id(), top + len(added) + 1, base, plan.first_chunks, messages, removed_files, is_attempt)
     new_rows = [row for row in changed if not is_empty_answer(row["message"])] + [
         {"position": top + i, "status": "done", "error": None, "message": message}
         for i, message in enumerate(added, 1)

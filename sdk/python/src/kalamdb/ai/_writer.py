@@ -79,6 +79,8 @@ class Writer:
         """Write until the answer ends. `on_begin` is called once its id is settled, and again."""
         generation = Generation(generate, new_call, loop, self._accept, self._on_end)
         try:
+            for chunk in self._turn.first_chunks:
+                self._accept(chunk)
             generation.start()
             self._stream(generation, on_begin)
         except Exception as error:
