@@ -237,3 +237,25 @@ async def test_a_finish_without_a_reason_keeps_the_old_answer(chat: Chat) -> Non
     await chat.turn([*say("cut"), end[1]], question("last"))
     assert "finish reason 'other'" in str(chat.errors.pop())
     assert chat.rows()[-1]["status"] == "error"
+
+
+@pytest.mark.parametrize("named", [False, True])
+@pytest.mark.parametrize(
+    ("chunks", "statuses"),
+    [
+        (say("running"), (409, 409)),
+        ([*OLD, None], (409, 200)),
+        ([*tool_call("1"), FAILURE], (409, 409)),
+        ([*say("cut"), FAILURE], (200, 200)),
+    ],
+)
+async def test_a_repeated_request_runs_no_tool_again(
+    chat: Chat, chunks: list[Chunk], statuses: tuple[int, int], named: bool
+) -> None:
+    answer = await chat.post(Script(*chunks), photo("q"), fileReferences=True)
+    if chunks != say("running"):
+        await chat.wait(answer)
+    fields = {"messageId": "q"} if named else {}
+    assert await chat.turn([], photo("q"), fileReferences=True, **fields) == statuses[named]
+    assert await chat.turn([], question("q"), messageId="q") == 200
+    await chat.wait(answer)

@@ -24,10 +24,10 @@ function chunksApp(t, server, more) {
   const { table = "ai.messages", group = "" } = more?.options ?? {};
   a.rows = async () => (await a.db.query(`SELECT * FROM ${table} ORDER BY position`, [], { group })).rows;
   a.messages = async () => (await a.rows()).map((row) => JSON.parse(row.message));
-  a.turn = async (body, chunks) => {
+  a.turn = async (body, chunks, waits = true) => {
     reply = chunks;
     const { status } = await a.post(body);
-    await a.finished();
+    if (waits) await a.finished();
     return status;
   };
   return a;
@@ -226,6 +226,21 @@ test("a regenerate in an AI SDK chat", async (t) => {
     await a.killRoute();
     await a.db.query(`DELETE FROM ai.messages WHERE message LIKE '{"replacedBy"%'`);
     await until(async () => (await a.db.query("SELECT name FROM ai.user_files")).rowCount === 0, "no file");
+  });
+
+  await t.test("does not follow from a repeated request, unless the answer has failed without a call", async (t) => {
+    const q = { ...question("q"), parts: [...question("q").parts, photo("beach")] };
+    const first = { ...request(q), fileReferences: true };
+    for (const [chunks, statuses] of [[oldAnswer, [409, 200]], [say("running"), [409, 409]], [[mail, finish], [409, 409]],
+      [[mail, failure], [409, 409]], [[...say("cut"), failure], [200, 200]]]) {
+      for (const [i, messageId] of [undefined, "q"].entries()) {
+        const a = chunksApp(t, server);
+        const ended = a.turn(first, chunks);
+        await (chunks.at(-1).delta ? until(() => a.history, "a running answer") : ended);
+        assert.equal(await a.turn({ ...first, messageId }, [finish], false), statuses[i], JSON.stringify([chunks, messageId]));
+        assert.equal(await a.turn({ ...first, messageId: "q", messages: [question("q")] }, [finish]), 200);
+      }
+    }
   });
 
   await t.test("can be tried again on a page that still shows the failed attempt", async (t) => {

@@ -61,7 +61,8 @@ function randomRequest(shown) {
   if (!target) return ask();
   const stub = () => ({ ...replied.at(-1), parts: [{ type: "stored" }, ...replied.at(-1).parts.filter((part) => part.toolCallId)] });
   const again = () => ({ trigger: "regenerate-message", messages: shown.slice(0, shown.findLastIndex((m) => m.role === "user") + 1) });
-  return oneOf(again, again, ask, ask, () => ({ messages: [stub(), randomQuestion()] }), () => ({ messages: replied }), () => ({ messages: replied }),
+  const resend = () => ({ messages: again().messages, messageId: oneOf(again().messages.at(-1)?.id, undefined) });
+  return oneOf(again, again, resend, ask, ask, () => ({ messages: [stub(), randomQuestion()] }), () => ({ messages: replied }), () => ({ messages: replied }),
     () => ({ messages: replied, messageId: target.id }),
     () => target.role === "user" ? { messages: [...shown.slice(0, index), randomQuestion(target.id)], messageId: target.id }
       : { trigger: "regenerate-message", messages: shown.slice(0, index), messageId: oneOf(target.id, undefined) })();

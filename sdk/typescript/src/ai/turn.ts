@@ -1,5 +1,5 @@
 // Applies a request of the transport to the stored history, and creates the row of its answer.
-import { generateId, safeValidateUIMessages, type UIMessage, type UIMessageChunk } from "ai";
+import { generateId, isToolUIPart, safeValidateUIMessages, type UIMessage, type UIMessageChunk } from "ai";
 import { KalamError } from "../errors.js";
 import { newID } from "../ids.js";
 import type { Statement } from "../requests.js";
@@ -112,6 +112,10 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   if (plan.base && last && rows.at(-1)?.author !== caller) {
     throw new Refusal(403, "only the member who asked can approve a tool, supply its result or continue the answer");
   }
+  const storeFiles = async (m: UIMessage): Promise<UIMessage> => options.fileReferences ? files.store(m, options.onError) : m;
+  if (await repeatsQuestion(table, planned, request, (m) => storeFiles(withAuthor(m, caller)))) {
+    throw new Refusal(409, "this message was already sent; load the chat's messages, or regenerate its answer");
+  }
   if (last?.status === "streaming") {
     if (last.author === caller) {
       // As a stopped answer, the output of a dead writer could replace the old one.
@@ -126,7 +130,6 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
     }
   }
 
-  const storeFiles = async (m: UIMessage): Promise<UIMessage> => options.fileReferences ? files.store(m, options.onError) : m;
   const history: UIMessage[] = [];
   // A changed row gets a new id, so that late writes of an earlier answer find no row.
   const changed: (Omit<MessageRow, "message"> & { message: UIMessage })[] = [];
@@ -175,6 +178,25 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
       { id: turn.rowId, position: turn.position, status: "streaming", base: JSON.stringify(base), timeout_ms: options.timeoutMs }]),
   ], table.options);
   return turn;
+}
+
+/**
+ * Reports whether a request sends the last question again, and must not replace its answer. A retry
+ * by `sendMessage()` looks like an edit that changes nothing, so both are refused only where a tool
+ * could run twice.
+ */
+async function repeatsQuestion(
+  table: ChatTable, { rows, stored }: PlannedRows, request: ChatRequest, asStored: (m: UIMessage) => Promise<UIMessage>,
+): Promise<boolean> {
+  const [sent, question, answer] = [request.messages.at(-1)!, stored.at(-2), stored.at(-1)];
+  if (request.trigger !== "submit-message" || question?.id !== sent.id || answer?.role !== "assistant") return false;
+  const { status } = rows.at(-1)!;
+  const current = status === "streaming" ? await table.lastRow() : undefined;
+  const mayHaveActed = answer.parts.some(isToolUIPart) || (current !== undefined && !isSilent(current));
+  if (request.messageId !== sent.id) return mayHaveActed || (status === "done" && !isEmptyAnswer(answer));
+  if (!mayHaveActed) return false;
+  const [before, after] = [await asStored(question), await asStored(sent)].map((m) => JSON.stringify([m.parts, m.metadata]));
+  return before === after;
 }
 
 async function validate(messages: UIMessage[], inGroup: boolean): Promise<void> {

@@ -11,7 +11,7 @@ from kalamdb.ai._history import window_start
 from kalamdb.ai._json import encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
-from kalamdb.ai._reducer import Chunk, Message, pick
+from kalamdb.ai._reducer import Chunk, Message, is_call, pick
 from kalamdb.ai._regenerate import (
     adopted_attempt,
     delete_aside,
@@ -117,11 +117,15 @@ def _try_turn(
     plan, rows, author = planned.plan, planned.rows, table.author
     last = planned.all_rows[-1] if planned.all_rows else None
     check_new_messages(plan.added if last else request.messages, author is not None)
-    if last and not _may_follow(table, planned):
-        return None
 
     def store_files(message: Message) -> Message:
         return files.store(message) if request.file_references else message
+
+    if _repeats_question(table, planned, request, store_files):
+        advice = "load the chat's messages, or regenerate its answer"
+        raise Refusal(409, f"this message was already sent; {advice}")
+    if last and not _may_follow(table, planned):
+        return None
 
     history, changed = _kept_messages(chat, planned, request, author, store_files)
     added = [store_files(with_author(close_calls(m, "done", True), author)) for m in plan.added]
@@ -154,6 +158,33 @@ def _try_turn(
         ]
     )
     return turn
+
+
+def _repeats_question(
+    table: ChatTable,
+    planned: _PlannedRows,
+    request: ChatRequest,
+    store_files: Callable[[Message], Message],
+) -> bool:
+    """Report whether a request sends the last question again, and must not replace its answer.
+
+    A retry by `sendMessage()` looks like an edit that changes nothing, so both are refused only
+    where a tool could run twice.
+    """
+    if request.regenerate or len(planned.stored) < 2:
+        return False
+    sent, (question, answer) = request.messages[-1], planned.stored[-2:]
+    if question["id"] != sent["id"] or answer["role"] != "assistant":
+        return False
+    status = planned.rows[-1]["status"]
+    is_running = status == "streaming" and not table.last_row().get("is_silent", True)
+    may_have_acted = is_running or any(map(is_call, answer["parts"]))
+    if request.message_id != sent["id"]:
+        return may_have_acted or (status == "done" and not is_empty_answer(answer))
+    if not may_have_acted:
+        return False
+    before, after = (store_files(with_author(m, table.author)) for m in (question, sent))
+    return all(before.get(name) == after.get(name) for name in ("parts", "metadata"))
 
 
 def _may_follow(table: ChatTable, planned: _PlannedRows) -> bool:
