@@ -5,7 +5,7 @@ import { asError, KalamError } from "../errors.js";
 import { callSafely } from "../listeners.js";
 import { ChatFiles } from "./files.js";
 import { modelHistory } from "./history.js";
-import { messageOf } from "./messages.js";
+import { messageOf, parseChunks } from "./messages.js";
 import { parseRequest, Refusal } from "./plan.js";
 import { concludeAttempt } from "./regenerate.js";
 import type { AnswerStatus, FinalStatus } from "./state.js";
@@ -18,6 +18,8 @@ const appendPauseMs = 40;
 const pollMs = 250;
 /** The number of unwritten characters above which the model's stream is not read. */
 const maxPending = 1 << 20;
+/** The most characters in an append of several chunks, so that a chunk which is too large fails alone. */
+const maxBatch = 1 << 17;
 const heartbeatsPerTimeout = 6;
 /** How long the response waits for the answer's id. A transport of release 0.3 reads the id only once. */
 const messageIdWaitMs = 500;
@@ -184,7 +186,7 @@ class AnswerWriter {
       this.onChunk();
       // Readers take the id from the base.
       this.append(`${JSON.stringify(chunk.type === "start" ? { ...chunk, messageId: undefined } : chunk)}\n`);
-      if (this.pending.length > maxPending) await this.appending;
+      while (this.pending.length > maxPending && !this.appendFailed && !signal.aborted) await sleep(appendPauseMs);
     }
   }
 
@@ -237,18 +239,40 @@ class AnswerWriter {
   }
 
   private async appendPending(): Promise<void> {
+    let lines = "";
     try {
       while (this.pending !== "") {
-        const lines = this.pending;
-        this.pending = "";
+        const end = this.pending.lastIndexOf("\n", maxBatch) + 1 || this.pending.indexOf("\n") + 1;
+        lines = this.pending.slice(0, end);
+        this.pending = this.pending.slice(end);
         await this.appendLines(lines);
         await sleep(appendPauseMs);
       }
     } catch (error) {
       this.appendFailed = true;
+      const isRefused = ["PAYLOAD_TOO_LARGE", "QUOTA_EXCEEDED"].includes(asError(error).code);
+      // The stream may be holding the calls of tools that are already running.
+      if (isRefused) await sleep(2 * appendPauseMs);
       this.fail(error);
+      if (isRefused) await this.appendCalls(lines + this.pending).catch(this.onError);
     }
     this.appending = undefined;
+  }
+
+  /** Stores only the tool calls of chunks that can't be stored, so that the model does not repeat them. */
+  private async appendCalls(lines: string): Promise<void> {
+    const chunks = parseChunks(lines).flatMap((chunk): UIMessageChunk[] => {
+      if (chunk.type === "start-step") return [chunk];
+      if (chunk.type !== "tool-input-available") return [];
+      // Unlike the original chunk, these don't make a device run the tool. The metadata may refer to lost reasoning.
+      const { input, ...call } = chunk;
+      delete call.providerMetadata;
+      const text = JSON.stringify(input) ?? "{}";
+      return [{ ...call, type: "tool-input-start" },
+        { type: "tool-input-delta", toolCallId: call.toolCallId, inputTextDelta: text.length > maxBatch ? "{}" : text }];
+    });
+    const calls = chunks.map((chunk) => `${JSON.stringify(chunk)}\n`).join("");
+    if (hasCall(calls)) await this.appendLines(calls);
   }
 
   /** Text that arrives after a stop must not replace the old answer of a regenerate. A tool call is always stored. */
@@ -260,6 +284,7 @@ class AnswerWriter {
     if (onlyIfRunning && rowCount === 0) {
       this.end("stopped");
       this.pending = hasCall(this.pending) ? lines + this.pending : "";
+      this.awaitsOutput = this.pending === "";
       return;
     }
     this.written += lines;

@@ -31,6 +31,7 @@ from kalamdb.ai._turn import Turn
 _APPEND_PAUSE = 0.04  # seconds; the chunks that arrive meanwhile are written together
 _POLL_EVERY = 0.25  # seconds between checks for a stop, so that the server needs no WebSocket
 _MAX_PENDING = 1 << 20  # the unwritten characters above which no more chunks are read
+_MAX_BATCH = 1 << 17  # the characters in an append of several chunks; a larger one fails alone
 _HEARTBEATS_PER_TIMEOUT = 6
 _MESSAGE_ID_WAIT = 0.5  # seconds; a transport of release 0.3 reads the answer's id only once
 _CALL = '"toolCallId"'  # occurs in the chunks of a tool call
@@ -158,8 +159,9 @@ class Writer:
         try:
             if new_id:
                 self._adopt_id(new_id)
-            if lines and not self._append_failed:
-                self._append_lines(lines)
+            rest = lines
+            while rest and not self._append_failed:
+                rest = self._append_batch(rest)
         except Exception as error:
             self._append_failed = True
             self._fail(error)
@@ -171,7 +173,10 @@ class Writer:
             stored.set_exception(AnswerEnded())
         return bool(lines)
 
-    def _append_lines(self, lines: str) -> None:
+    def _append_batch(self, unwritten: str) -> str:
+        """Store the first of some lines, and return those that are left."""
+        end = unwritten.rfind("\n", 0, _MAX_BATCH + 1) + 1 or unwritten.index("\n") + 1
+        lines = unwritten[:end]
         sql, params = self._table.update(self._turn.row_id, "chunks = CONCAT(chunks, $3)", lines)
         # Text that arrives after a stop must not replace the old answer. A call is always stored.
         if not self._awaits_output or _CALL in lines or not _TEXT.search(lines):
@@ -182,9 +187,12 @@ class Writer:
         else:
             self._end("stopped")
             with self._changed:  # no chunk is accepted from now on
-                has_call = any(_CALL in line for line in self._pending)
-                self._pending = [lines, *self._pending] if has_call else []
+                has_call = any(_CALL in line for line in [unwritten, *self._pending])
+                self._pending = [unwritten, *self._pending] if has_call else []
+            self._awaits_output = False
             self._append_failed = not has_call  # the reducer has text that the row must not get
+            return ""
+        return unwritten[end:]
 
     def _adopt_id(self, message_id: str) -> None:
         if message_id in self._used_ids:
