@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +15,7 @@ from chat import (
     calls,
     decided,
     eventually,
+    example,
     question,
     say,
     texts,
@@ -228,7 +230,10 @@ async def test_release_0_5_sees_an_empty_answer_in_the_same_columns(answered: Ch
 
 
 async def test_a_finish_without_a_reason_keeps_the_old_answer(chat: Chat) -> None:
-    end: list[Chunk] = [{"type": "text-end", "id": "t"}, {"type": "finish", "finishReason": "other"}]
+    end: list[Chunk] = [
+        {"type": "text-end", "id": "t"},
+        {"type": "finish", "finishReason": "other"},
+    ]
     await chat.turn([*OLD, *end], question("q"))
     assert (chat.rows()[-1]["status"], chat.errors) == ("done", [])
     await regenerate(chat, [*say("cut"), *end])
@@ -259,3 +264,31 @@ async def test_a_repeated_request_runs_no_tool_again(
     assert await chat.turn([], photo("q"), fileReferences=True, **fields) == statuses[named]
     assert await chat.turn([], question("q"), messageId="q") == 200
     await chat.wait(answer)
+
+
+@pytest.mark.parametrize(
+    "limit", [{"LIMITS_BODY_SIZE": "1MiB"}, {"LIMITS_TRANSACTION_SIZE": "2MiB"}]
+)
+async def test_a_chat_goes_on_after_a_large_answer(
+    tmp_path: Path, limit: dict[str, str], request: pytest.FixtureRequest
+) -> None:
+    server = Server(tmp_path, **limit)
+    request.addfinalizer(server.kill)
+    result = {"type": "tool-output-available", "output": "x" * 600_000}
+    large = [*OLD, *tool_call("a"), *tool_call("b"), *({**result, "toolCallId": c} for c in "ab")]
+    with server.client() as root:
+        root.exec(example("schema.sql", "ai-sdk.md"))
+        for failures in (0, 2):
+            db = root.as_user(server.create_user())
+            chat = Chat(db, db, "ai.messages")
+            await chat.turn(large, question("q"))
+            assert await chat.turn([], {"id": "old", "role": "assistant", "parts": []}) == 409
+            for _ in range(failures):
+                assert await regenerate(chat, [FAILURE]) == 200
+            for text in ("more", "last"):
+                assert await chat.turn(say("a"), question(text)) == 200
+                assert [len(call["output"]) for call in calls(chat.history[1])] == [600_000] * 2
+            assert sum(row["base"] is not None for row in chat.rows()) == 2
+            await regenerate(chat, [])
+            await regenerate(chat, say("new"))
+            assert texts(chat.messages()) == ["q", "new"]

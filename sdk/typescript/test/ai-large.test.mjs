@@ -33,3 +33,26 @@ test("a tool call stays in an AI SDK chat if a chunk is too large to store", asy
   assert.deepEqual(outcomes(a.history), [5, "interrupted", "interrupted", "interrupted"]);
   assert.deepEqual([toolParts(a.history)[2].input, texts(a.history)], [{ to: "ida" }, ["q", "", "more"]]);
 });
+
+for (const limit of ["BODY_SIZE", "TRANSACTION_SIZE"]) {
+  test(`an AI SDK chat goes on after an answer that is large for ${limit}`, async (t) => {
+    const server = await chatServer(t, { [`KALAMDB_LIMITS_${limit}`]: limit === "BODY_SIZE" ? "1MiB" : "2MiB" });
+    const large = [{ type: "start", messageId: "large" }, call("a"), result("a", 600_000), call("b"), result("b", 600_000), finish];
+    const say = (delta) => [{ type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta }, finish];
+    const regenerate = { ...request(question("q")), trigger: "regenerate-message", messageId: "large" };
+    for (const failures of [0, 2]) {
+      const a = chunksApp(t, server);
+      await a.turn(request(question("q")), ...large);
+      assert.equal(await a.turn(request({ id: "large", role: "assistant", parts: [] })), 409);
+      for (let i = 0; i < failures; i++) assert.equal(await a.turn(regenerate, { type: "error", errorText: "overloaded" }), 200);
+      for (const text of ["more", "last"]) {
+        assert.equal(await a.turn(request(question(text)), ...say("a")), 200);
+        assert.deepEqual(outcomes(a.history), [600_000, 600_000]);
+      }
+      assert.equal((await a.db.query("SELECT id FROM ai.messages WHERE base IS NOT NULL")).rowCount, 2, "small answers are compacted");
+      await a.turn(regenerate, finish);
+      await a.turn(regenerate, ...say("new"));
+      assert.deepEqual(await a.device().stored(), ["q", "new"]);
+    }
+  });
+}

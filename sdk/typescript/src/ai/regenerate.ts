@@ -18,7 +18,9 @@ function attemptOf({ message }: MessageRow): number | undefined {
 /** Returns a row as it was before it was set aside. */
 export function unwrapped(row: MessageRow): MessageRow {
   const replacedBy = attemptOf(row);
-  return replacedBy === undefined ? row : { ...row, replacedBy, message: row.message!.slice(prefixOf(replacedBy).length, -1) };
+  if (replacedBy === undefined) return row;
+  const message = row.message!.slice(prefixOf(replacedBy).length, -1);
+  return { ...row, replacedBy, message: message === "null" ? null : message };
 }
 
 /** Reports whether the last row is the attempt of a regenerate. */
@@ -81,12 +83,15 @@ export async function failedAttempt(table: ChatTable): Promise<MessageRow | unde
 /** Returns statements that set rows aside for an attempt, and delete all others from the first of them on. */
 export function setAside({ name, chatId }: ChatTable, rows: MessageRow[], messages: UIMessage[], attempt: number): Statement[] {
   const ids = rows.filter((_, i) => !isEmptyAnswer(messages[i]!)).map((row) => row.id);
+  const tail = "WHERE chat_id = $1 AND position >= $2";
+  const params = [chatId, rows[0]!.position, prefixOf(attempt)];
   return [
-    { sql: `DELETE FROM ${name} WHERE chat_id = $1 AND position >= $2 AND id NOT IN ($3)`, params: [chatId, rows[0]!.position, ids] },
-    ...rows.flatMap((row, i) => row.message !== null ? [] :
-      [{ sql: `UPDATE ${name} SET message = $3 WHERE chat_id = $1 AND id = $2`, params: [chatId, row.id, JSON.stringify(messages[i])] }]),
-    { sql: `UPDATE ${name} SET message = CONCAT($3, message, '}') WHERE chat_id = $1 AND position >= $2`,
-      params: [chatId, rows[0]!.position, prefixOf(attempt)] },
+    { sql: `DELETE FROM ${name} ${tail} AND id NOT IN ($3)`, params: [chatId, rows[0]!.position, ids] },
+    ...[...new Set(rows.flatMap((row) => row.replacedBy ?? []))].map((earlier) => ({
+      sql: `UPDATE ${name} SET message = CONCAT($3, SUBSTRING(message, ${prefixOf(earlier).length + 1})) ${tail} AND LOCATE($4, message) = 1`,
+      params: [...params, prefixOf(earlier)],
+    })),
+    { sql: `UPDATE ${name} SET message = CONCAT($3, COALESCE(message, 'null'), '}') ${tail} AND COALESCE(LOCATE($3, message), 0) <> 1`, params },
   ];
 }
 
@@ -100,7 +105,8 @@ function asideCondition({ options }: ChatTable): string {
 export function restoreAside(table: ChatTable, attempt: number): Statement {
   const { length } = prefixOf(attempt);
   return {
-    sql: `UPDATE ${table.name} SET message = SUBSTRING(message, ${length + 1}, CHAR_LENGTH(message) - ${length + 1}) WHERE ${asideCondition(table)}`,
+    sql: `UPDATE ${table.name} SET message = NULLIF(SUBSTRING(message, ${length + 1}, CHAR_LENGTH(message) - ${length + 1}), 'null') ` +
+      `WHERE ${asideCondition(table)}`,
     params: [table.chatId, prefixOf(attempt)],
   };
 }

@@ -17,6 +17,8 @@ import type { ChatTable, MessageRow } from "./table.js";
 const maxAttempts = 10;
 /** The number of statements in a transaction is limited, so each inserts many rows. */
 const rowsPerInsert = 500;
+/** The characters of `base` and `chunks` above which an answer may be too large to store again. */
+const largeAnswer = 1 << 17;
 
 /** The options of `streamAnswer`, with their defaults applied. */
 export interface TurnOptions {
@@ -49,16 +51,20 @@ export interface Turn {
 /** Stores a request's messages and an empty answer in one transaction, after stopping any running answer. */
 export async function beginTurn(table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions): Promise<Turn> {
   const messages = request.messages.map(withoutLinks);
+  let keepLarge = false;
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
-      const turn = await tryTurn(table, files, { ...request, messages }, options);
+      const turn = await tryTurn(table, files, { ...request, messages }, options, keepLarge);
       if (turn) return turn;
     } catch (error) {
       if (!(error instanceof KalamError)) throw error;
       if (table.options.group && ["PERMISSION_DENIED", "GROUP_NOT_FOUND"].includes(error.code)) {
         throw new Refusal(403, error.message);
       }
-      if (!["DUPLICATE_KEY", "TRANSACTION_CONFLICT"].includes(error.code)) throw error;
+      if (error.code === "PAYLOAD_TOO_LARGE" && !keepLarge) keepLarge = true;
+      else if (error.code === "PAYLOAD_TOO_LARGE" && messages.at(-1)!.role === "assistant") {
+        throw new Refusal(409, "this answer is too large to continue; send a new message");
+      } else if (!["DUPLICATE_KEY", "TRANSACTION_CONFLICT"].includes(error.code)) throw error;
     }
   }
   throw new Refusal(409, "other requests keep changing this chat; try again");
@@ -99,8 +105,13 @@ async function planRows(
   return start < skipped ? planRows(chat, request, caller, maxMessages, start) : { plan, skipped, allRows, rows, stored, start: start - skipped };
 }
 
-/** Returns undefined if the chat has changed, and must be read again. */
-async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions): Promise<Turn | undefined> {
+/**
+ * Returns undefined if the chat has changed, and must be read again. With `keepLarge`, a large last
+ * answer stays in its chunks, because storing it again has exceeded one of the server's limits.
+ */
+async function tryTurn(
+  table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions, keepLarge: boolean,
+): Promise<Turn | undefined> {
   const user = await table.user();
   const caller = table.options.group ? user : undefined;
   const chat = await StoredChat.open(table, { user, maxBytes: options.cacheBytes });
@@ -135,7 +146,8 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
   const changed: (Omit<MessageRow, "message"> & { message: UIMessage })[] = [];
   for (const [i, row] of rows.slice(0, plan.keep).entries()) {
     let message = stored[i]!;
-    if (row.author === caller && row.replacedBy === undefined) {
+    const staysAsIs = (keepLarge || row !== last) && (row.base?.length ?? 0) + row.chunks.length > largeAnswer;
+    if (row.author === caller && row.replacedBy === undefined && !staysAsIs) {
       if (row === last) {
         message = closeCalls(withToolResults(message, request.messages.find((m) => m.id === message.id)), "followed", notRunText);
       }
@@ -167,12 +179,15 @@ async function tryTurn(table: ChatTable, files: ChatFiles, request: ChatRequest,
     ...changed.filter((row) => !isEmptyAnswer(row.message)),
     ...added.map((message, i) => ({ position: top + i + 1, status: "done", error: null, message })),
   ].map(({ position, status, error, message }) => ({ id: newID(), position, status, error, message: JSON.stringify(message) }));
+  const settlement = settleAttempts(table, rows, hidden, (row) => row.author === caller || row.position > (tail[0]?.position ?? top));
   await table.db.transaction([
     failIfChanged(table, top),
     ...(last ? [failIfDeleted(table, last.id)] : []),
-    ...settleAttempts(table, rows, hidden, (row) => row.author === caller || row.position > (tail[0]?.position ?? top)),
+    ...settlement.guards,
     ...deletions(table, changed, isAttempt ? undefined : tail[0]),
     ...(isAttempt ? setAside(table, tail, removed, turn.position) : []),
+    // These come last, because a row that is written twice counts twice towards the transaction's size.
+    ...settlement.changes,
     ...insertions(table, messageRows),
     ...insertions(table, [
       { id: turn.rowId, position: turn.position, status: "streaming", base: JSON.stringify(base), timeout_ms: options.timeoutMs }]),
@@ -233,17 +248,22 @@ function failIfDeleted({ name, chatId }: ChatTable, rowId: string): Statement {
 }
 
 /** Deletes the rows that earlier regenerates have left hidden, and restores those that failed ones have set aside. */
-function settleAttempts(table: ChatTable, visible: MessageRow[], hidden: MessageRow[], mayDelete: (row: MessageRow) => boolean): Statement[] {
+function settleAttempts(
+  table: ChatTable, visible: MessageRow[], hidden: MessageRow[], mayDelete: (row: MessageRow) => boolean,
+): Record<"guards" | "changes", Statement[]> {
   const failed = hidden.filter((row) => row.replacedBy === undefined);
   const replaced = new Set(hidden.flatMap((row) => row.replacedBy ?? []));
   const kept = new Map(visible.flatMap((row) => row.replacedBy === undefined ? [] : [[row.replacedBy, row.id] as const]));
   // Only the rows that are set aside tell that an attempt is one, so they stay as long as it does.
   for (const row of failed) if (!mayDelete(row)) kept.delete(row.position);
-  return [
-    ...[...replaced].map((attempt) => deleteAside(table, attempt)),
-    ...[...kept].flatMap(([attempt, rowId]) => [failIfDeleted(table, rowId), restoreAside(table, attempt)]),
-    ...deletions(table, failed.filter(mayDelete), undefined),
-  ];
+  return {
+    guards: [...kept.values()].map((rowId) => failIfDeleted(table, rowId)),
+    changes: [
+      ...[...replaced].map((attempt) => deleteAside(table, attempt)),
+      ...[...kept.keys()].map((attempt) => restoreAside(table, attempt)),
+      ...deletions(table, failed.filter(mayDelete), undefined),
+    ],
+  };
 }
 
 /** Deletes some single rows, and all from the row `tail` on. */

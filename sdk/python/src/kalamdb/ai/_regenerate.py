@@ -8,7 +8,6 @@ import re
 from collections.abc import Iterator
 
 from kalamdb._values import Row
-from kalamdb.ai._json import encode
 from kalamdb.ai._reducer import Message, is_call
 from kalamdb.ai._state import is_empty_answer
 from kalamdb.ai._stored import message_of
@@ -25,7 +24,8 @@ def unwrapped(row: Row) -> Row:
     match = re.match(r'\{"replacedBy":([0-9]{1,10}),', row["message"] or "")
     if not match or not row["message"].startswith(prefix := _prefix(int(match[1]))):
         return row
-    return {**row, "replaced_by": int(match[1]), "message": row["message"][len(prefix) : -1]}
+    message = row["message"][len(prefix) : -1]
+    return {**row, "replaced_by": int(match[1]), "message": None if message == "null" else message}
 
 
 def ends_with_attempt(rows: list[Row]) -> bool:
@@ -83,15 +83,16 @@ def set_aside(
     table: ChatTable, rows: list[Row], messages: list[Message], attempt: int
 ) -> Iterator[Statement]:
     """Yield statements that set rows aside, and delete all others from the first of them on."""
-    pairs = list(zip(rows, messages, strict=True))
+    pairs = zip(rows, messages, strict=True)
     ids = [row["id"] for row, message in pairs if not is_empty_answer(message)]
     tail, params = "WHERE chat_id = $1 AND position >= $2", [table.chat_id, rows[0]["position"]]
     yield f"DELETE FROM {table.name} {tail} AND id NOT IN ($3)", [*params, ids]
-    for row, message in pairs:
-        if row["message"] is None:
-            yield table.update(row["id"], "message = $3", encode(message, "a message"))
-    wrap = "message = CONCAT($3, message, '}')"
-    yield f"UPDATE {table.name} SET {wrap} {tail}", [*params, _prefix(attempt)]
+    update, params = f"UPDATE {table.name} SET message =", [*params, _prefix(attempt)]
+    for earlier in {_prefix(row["replaced_by"]) for row in rows if "replaced_by" in row}:
+        rewrap = f"CONCAT($3, SUBSTRING(message, {len(earlier) + 1}))"
+        yield f"{update} {rewrap} {tail} AND LOCATE($4, message) = 1", [*params, earlier]
+    wrap = "CONCAT($3, COALESCE(message, 'null'), '}')"
+    yield f"{update} {wrap} {tail} AND COALESCE(LOCATE($3, message), 0) <> 1", params
 
 
 def _on_aside(table: ChatTable, action: str, attempt: int) -> Statement:
@@ -105,7 +106,7 @@ def _on_aside(table: ChatTable, action: str, attempt: int) -> Statement:
 def restore_aside(table: ChatTable, attempt: int) -> Statement:
     """Return a statement that undoes `set_aside`."""
     start = len(_prefix(attempt)) + 1
-    inner = f"SUBSTRING(message, {start}, CHAR_LENGTH(message) - {start})"
+    inner = f"NULLIF(SUBSTRING(message, {start}, CHAR_LENGTH(message) - {start}), 'null')"
     return _on_aside(table, f"UPDATE {table.name} SET message = {inner}", attempt)
 
 

@@ -28,6 +28,7 @@ from kalamdb.ai._table import ChatTable, Statement
 
 _MAX_ATTEMPTS = 10  # how often a request is applied again after another has changed the chat
 _ROWS_PER_INSERT = 500  # a transaction has a limited number of statements
+_LARGE_ANSWER = 1 << 17  # the characters of `base` and `chunks` that may be too many to store again
 
 
 @dataclass(frozen=True)
@@ -68,20 +69,31 @@ def begin_turn(table: ChatTable, files: ChatFiles, request: ChatRequest, options
     request = replace(request, messages=[without_links(m) for m in request.messages])
     if options.file_references is not None:
         request = replace(request, file_references=options.file_references)
+    continues = request.messages[-1].get("role") == "assistant"
+    keep_large = False
     for _ in range(_MAX_ATTEMPTS):
         try:
-            if turn := _try_turn(table, files, request, options):
+            if turn := _try_turn(table, files, request, options, keep_large):
                 return turn
         except KalamError as error:
             if table.group and error.code in ("PERMISSION_DENIED", "GROUP_NOT_FOUND"):
                 raise Refusal(403, error.message) from error
-            if error.code not in ("DUPLICATE_KEY", "TRANSACTION_CONFLICT"):
+            if error.code == "PAYLOAD_TOO_LARGE" and not keep_large:
+                keep_large = True
+            elif error.code == "PAYLOAD_TOO_LARGE" and continues:
+                problem = "this answer is too large to continue"
+                raise Refusal(409, f"{problem}; send a new message") from error
+            elif error.code not in ("DUPLICATE_KEY", "TRANSACTION_CONFLICT"):
                 raise
     raise Refusal(409, "other requests keep changing this chat; try again")
 
 
 def _plan_rows(
-    chat: StoredChat, request: ChatRequest, author: str | None, max_messages: int | None, skipped: int
+    chat: StoredChat,
+    request: ChatRequest,
+    author: str | None,
+    max_messages: int | None,
+    skipped: int,
 ) -> _PlannedRows | None:
     """Plan a request, reading only the rows that it and the model need."""
     if (all_rows := chat.rows(skipped)) is None:
@@ -107,9 +119,13 @@ def _plan_rows(
 
 
 def _try_turn(
-    table: ChatTable, files: ChatFiles, request: ChatRequest, options: Options
+    table: ChatTable, files: ChatFiles, request: ChatRequest, options: Options, keep_large: bool
 ) -> Turn | None:
-    """Return None if the chat has changed, and must be read again."""
+    """Return None if the chat has changed, and must be read again.
+
+    With `keep_large`, a large last answer stays in its chunks, because storing it again has
+    exceeded one of the server's limits.
+    """
     chat = StoredChat(table, options.cache_bytes)
     skipped = window_start(len(chat) - 2, options.max_messages)
     if (planned := _plan_rows(chat, request, table.author, options.max_messages, skipped)) is None:
@@ -127,7 +143,7 @@ def _try_turn(
     if last and not _may_follow(table, planned):
         return None
 
-    history, changed = _kept_messages(chat, planned, request, author, store_files)
+    history, changed = _kept_messages(chat, planned, request, author, store_files, keep_large)
     added = [store_files(with_author(close_calls(m, "done", True), author)) for m in plan.added]
     base = plan.base or with_author({"id": _new_id(), "role": "assistant", "parts": []}, author)
     messages = [m for m in [*history, *added, base][planned.start :] if not is_empty_answer(m)]
@@ -140,19 +156,29 @@ def _try_turn(
     hidden = [unwrapped(row) for row in planned.all_rows if row["id"] not in visible_ids]
     removed_files = hashes_in([*removed, *(message_of(row, gone_on=True) for row in hidden)])
     is_attempt = not plan.base and not added and not all(map(is_empty_answer, removed))
-    turn = Turn(_new_id(), top + len(added) + 1, base, plan.first_chunks, messages, removed_files, is_attempt)
+    turn = Turn(
+        _new_id(),
+        top + len(added) + 1,
+        base,
+        plan.first_chunks,
+        messages,
+        removed_files,
+        is_attempt,
+    )
     new_rows = [row for row in changed if not is_empty_answer(row["message"])] + [
         {"position": top + i, "status": "done", "error": None, "message": message}
         for i, message in enumerate(added, 1)
     ]
     answer = {"id": turn.row_id, "position": turn.position, "status": "streaming"}
     answer |= {"base": encode(base, "the answer"), "timeout_ms": round(options.timeout * 1000)}
+    guards, settling = _settle_attempts(table, rows, hidden, tail[0]["position"] if tail else top)
     table.db.transaction(
         [
             *_guards(table, last),
-            *_settle_attempts(table, rows, hidden, tail[0]["position"] if tail else top),
+            *guards,
             *_deletions(table, changed, [] if is_attempt else tail),
             *(set_aside(table, tail, removed, turn.position) if is_attempt else []),
+            *settling,  # last, because a row that is written twice counts twice towards the limit
             *_insertions(table, [_message_row(row) for row in new_rows]),
             *_insertions(table, [answer]),
         ]
@@ -217,14 +243,18 @@ def _kept_messages(
     request: ChatRequest,
     author: str | None,
     store_files: Callable[[Message], Message],
+    keep_large: bool,
 ) -> tuple[list[Message], list[Row]]:
     """Return the messages that stay, and the rows to store again with their new `message`."""
     history: list[Message] = []
     changed: list[Row] = []
     for row, stored in zip(planned.rows[: planned.plan.keep], planned.stored, strict=False):
         message = stored
-        if row.get("author") == author and "replaced_by" not in row:
-            if row is planned.all_rows[-1]:
+        is_last = row is planned.all_rows[-1]
+        is_large = len(row["base"] or "") + len(row["chunks"]) > _LARGE_ANSWER
+        stays_as_is = is_large and (keep_large or not is_last)
+        if row.get("author") == author and "replaced_by" not in row and not stays_as_is:
+            if is_last:
                 local = next((m for m in request.messages if m["id"] == stored["id"]), None)
                 message = close_calls(with_tool_results(stored, local), "done", True, NOT_RUN)
             has_changed = row["base"] is not None or message is not stored
@@ -269,20 +299,20 @@ def _fail_if_deleted(table: ChatTable, row_id: str) -> Statement:
 
 def _settle_attempts(
     table: ChatTable, visible: list[Row], hidden: list[Row], tail_start: int
-) -> Iterator[Statement]:
-    """Delete the rows that regenerates have left hidden, and restore what failed ones set aside."""
-    for attempt in {row["replaced_by"] for row in hidden if "replaced_by" in row}:
-        yield delete_aside(table, attempt)
+) -> tuple[list[Statement], list[Statement]]:
+    """Return guards, and changes that delete hidden rows and restore those of failed attempts."""
+    replaced = {row["replaced_by"] for row in hidden if "replaced_by" in row}
     failed = [row for row in hidden if "replaced_by" not in row]
     deleted = [r for r in failed if r.get("author") == table.author or r["position"] > tail_start]
     # Only the rows that are set aside tell that an attempt is one, so they stay as long as it does.
     staying = {row["position"] for row in failed if row not in deleted}
-    kept = {row["replaced_by"]: row["id"] for row in visible if "replaced_by" in row}
-    for attempt, row_id in kept.items():
-        if attempt not in staying:
-            yield _fail_if_deleted(table, row_id)
-            yield restore_aside(table, attempt)
-    yield from _deletions(table, deleted, [])
+    aside = {row["replaced_by"]: row["id"] for row in visible if "replaced_by" in row}
+    kept = [attempt for attempt in aside if attempt not in staying]
+    return [_fail_if_deleted(table, aside[attempt]) for attempt in kept], [
+        *(delete_aside(table, attempt) for attempt in replaced),
+        *(restore_aside(table, attempt) for attempt in kept),
+        *_deletions(table, deleted, []),
+    ]
 
 
 def _deletions(table: ChatTable, single: list[Row], tail: list[Row]) -> Iterator[Statement]:
