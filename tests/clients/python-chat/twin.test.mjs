@@ -124,7 +124,7 @@ test(`both routes treat random requests alike, with seed ${seed}`, async (t) => 
         }
         // A reader's upload is refused before the request is, and each route reports that in its own words.
         const errors = outcome.errors.filter((error) => !(members[as] === "reader" && error.includes("its upload failed")));
-        outcomes.push({ ...outcome, errors, shown, refusal: outcome.status === 200 ? null : body.replace(/chat_id = .*? was/, ""), rows: rows.map((row) => ({ ...row, chat_id: null, id: null,
+        outcomes.push({ ...outcome, errors, shown, refusal: outcome.status === 200 ? null : body.replace(/chat_id = .*? was written by \w+/, ""), rows: rows.map((row) => ({ ...row, chat_id: null, id: null,
           message: JSON.parse(row.message), base: JSON.parse(row.base), chunks: row.chunks.split("\n").filter(Boolean).map((line) => JSON.parse(line)) })) });
       }
       assert.deepEqual(outcomes[1], outcomes[0]);
