@@ -97,6 +97,7 @@ COMMIT ON RETURN DO (
   RAISE 'Three chats have an open answer. Please wait for one, or stop it.'
     WHEN (SELECT COUNT(*) FROM turns WHERE state = 'pending') >= 3;
   RAISE 'A question needs 5 credits.' WHEN NOT EXISTS (SELECT 1 FROM wallet WHERE credits >= 5);
+  RAISE 'Please write a question.' WHEN prompt NOT REGEXP '\\S' AND attachment IS NULL;
   RAISE 'Please shorten the question to 100,000 characters.' WHEN CHAR_LENGTH(prompt) > 100000;
   UPDATE wallet SET credits = credits - 5;
   STEP target SELECT COALESCE(chat_id, SNOWFLAKE_ID()) AS id;
@@ -118,16 +119,18 @@ CREATE FLOW `app`.`stop` ON INSERT, UPDATE OF turns WHEN NEW.stopping AND NEW.st
 CREATE FLOW `app`.`answer` ON INSERT OF turns WHEN NEW.state = 'pending' DO (
   STEP reply GENERATE USING chat MESSAGES (
     WITH earlier AS ( -- the chat so far, except turns that failed without calling a tool
-      SELECT id, SUM(500 + CHAR_LENGTH(question) + CHAR_LENGTH(answer) + IF(file IS NULL, 0, 8000))
-        OVER (ORDER BY id) AS size
-      FROM turns WHERE chat = NEW.chat AND id < COALESCE(NEW.redoes, NEW.id)
-        AND (state IN ('done', 'cut', 'stopped') OR label IS NOT NULL)
+      SELECT t.id, SUM(500 + CHAR_LENGTH(CONCAT_WS('', question, answer, parts->'$[*].output'))
+        + IF(f.content_type LIKE 'text/%', f.size, IF(file IS NULL, 0, 8000)))
+        OVER (ORDER BY t.id) AS size
+      FROM turns t LEFT JOIN user_files f ON f.id = t.file
+      WHERE chat = NEW.chat AND t.id < COALESCE(NEW.redoes, NEW.id)
+        AND (state IN ('done', 'cut', 'stopped') AND problem IS NULL OR label IS NOT NULL)
     ), recent AS ( -- its last 20,000 to 100,000 characters
       SELECT id, question, file, answer, parts, undone FROM earlier JOIN turns USING (id)
       WHERE size > (SELECT (MAX(size) - 20000) DIV 80000 * 80000 FROM earlier)
     ), recalled AS ( -- other turns that are close in meaning; none if the embedder fails
       SELECT JSON_OBJECT('question', LEFT(question, 300), 'reply', LEFT(answer, 200)) AS memory
-      FROM turns WHERE state IN ('done', 'cut') AND id NOT IN (SELECT id FROM recent)
+      FROM turns WHERE state = 'done' AND id NOT IN (SELECT id FROM recent)
         AND (chat <> NEW.chat OR id < COALESCE(NEW.redoes, NEW.id))
         AND COSINE_DISTANCE(meaning, TRY_EMBED('embedder', NEW.excerpt)) < 0.8
       ORDER BY COSINE_DISTANCE(meaning, TRY_EMBED('embedder', NEW.excerpt)) LIMIT 3)
@@ -146,12 +149,12 @@ CREATE FLOW `app`.`answer` ON INSERT OF turns WHEN NEW.state = 'pending' DO (
     IF(STEP.reply.finish_reason = 'error', STEP.reply.error_reason, 'model_content_filter')
     WHERE id = NEW.id;
 
-  -- Replaced turns are deleted only now, and only if there is a new answer or they have none.
-  WHEN NEW.redoes IS NOT NULL UPDATE turns SET question = '', answer = '', parts = NULL
-    WHERE chat = NEW.chat AND id >= NEW.redoes AND id < NEW.id AND (answer = '' AND label IS NULL
-      OR STEP.reply.finish_reason IN ('stop', 'length') AND STEP.reply.text REGEXP '\\S');
-  WHEN NEW.redoes IS NOT NULL DELETE FROM turns
-    WHERE chat = NEW.chat AND id >= NEW.redoes AND id < NEW.id AND question = '' AND answer = '';
+  -- Replaced turns are deleted only now. Without a new answer, only empty attempts at it are.
+  WHEN NEW.redoes IS NOT NULL UPDATE turns
+    SET question = '', answer = '', parts = NULL, problem = 'replaced'
+    WHERE chat = NEW.chat AND id >= NEW.redoes AND id < NEW.id AND (STEP.reply.answered OR
+      answer = '' AND label IS NULL AND question = NEW.question AND file <=> NEW.file);
+  WHEN NEW.redoes IS NOT NULL DELETE FROM turns WHERE chat = NEW.chat AND problem = 'replaced';
 
   -- The price is 1 credit, and 1 more for each 5,000 tokens, of which cached ones count a tenth.
   -- Failing without a tool call is free. After a stop, files can't be counted, and add 5 credits.
