@@ -114,6 +114,11 @@ async def test_reasoning_and_data_alone_keep_the_old_answer(answered: Chat, last
     await assert_kept(answered)
 
 
+async def test_an_answer_that_is_only_data_replaces_the_old_one(answered: Chat) -> None:
+    await regenerate(answered, [{"type": "data-chart", "data": 1}])
+    assert answered.messages()[-1]["parts"] == [{"type": "data-chart", "data": 1}]
+
+
 HANGING = """
 import json, sys, threading, kalamdb, kalamdb.ai
 url, password, user, body, chunks = sys.argv[1:]

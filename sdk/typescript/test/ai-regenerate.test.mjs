@@ -163,6 +163,12 @@ test("a regenerate in an AI SDK chat", async (t) => {
     }
   });
 
+  await t.test("replaces the old answer with one that is only data", async (t) => {
+    const a = await answered(t);
+    await a.turn(regenerate(), [{ type: "data-chart", data: 1 }, finish]);
+    assert.deepEqual((await a.messages()).at(-1).parts, [{ type: "data-chart", data: 1 }]);
+  });
+
   await t.test("keeps the old answer after kill -9 of the writer", async (t) => {
     for (const watch of [true, false]) {
       const a = await answered(t);

@@ -33,9 +33,10 @@ export function isSilent(row: LastRow): boolean {
   return row.status === "streaming" && row.idle_seconds * 1000 > (row.timeout_ms ?? 0);
 }
 
-/** Reports whether a message has text, a file or a tool call. Reasoning and data alone are not an answer. */
+/** Reports whether a message has text, a file or a tool call. Data is an answer only if no model has begun one. */
 function hasOutput({ parts }: UIMessage): boolean {
-  return parts.some((part) => part.type === "text" ? part.text !== "" : part.type === "file" || isToolUIPart(part));
+  const isOnlyData = parts.length > 0 && parts.every((part) => part.type.startsWith("data-"));
+  return isOnlyData || parts.some((part) => part.type === "text" ? part.text !== "" : part.type === "file" || isToolUIPart(part));
 }
 
 async function hasFailed(attempt: MessageRow): Promise<boolean> {

@@ -34,10 +34,12 @@ def ends_with_attempt(rows: list[Row]) -> bool:
 
 
 def _has_output(message: Message) -> bool:
-    """Report whether it has text, a file or a call. Reasoning and data alone are not an answer."""
-    return any(
+    """Report whether it has text, a file or a call. Data counts only if no model has begun."""
+    parts = message["parts"]
+    is_only_data = bool(parts) and all(part["type"].startswith("data-") for part in parts)
+    return is_only_data or any(
         part["text"] != "" if part["type"] == "text" else part["type"] == "file" or is_call(part)
-        for part in message["parts"]
+        for part in parts
     )
 
 
