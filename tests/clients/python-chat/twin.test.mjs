@@ -35,7 +35,10 @@ function randomAnswer(continued, regenerates) {
     const call = { toolCallId: `${i}`, toolName: "pay", ...(below(5) === 0 && { providerExecuted: true }) };
     const available = { type: "tool-input-available", ...call, input: { amount: i } };
     const approval = [available, { type: "tool-approval-request", toolCallId: `${i}`, approvalId: `p${++lastId}` }];
-    return oneOf([{ type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta: "text" }], [available], approval, approval,
+    const kind = oneOf("text", "reasoning");
+    const metadata = below(2) === 0 && { providerMetadata: { openai: { itemId: `i${i}`, phase: "commentary" } } };
+    const text = [{ type: `${kind}-start`, id: "t", ...metadata }, { type: `${kind}-delta`, id: "t", delta: oneOf("", "text", "text") }];
+    return oneOf(text, text, [available], approval, approval,
       [{ type: "tool-input-start", ...call }, { type: "tool-input-delta", toolCallId: `${i}`, inputTextDelta: oneOf("", '{"am') }],
       [available, { type: "tool-output-available", toolCallId: `${i}`, output: i }]);
   }).flat();

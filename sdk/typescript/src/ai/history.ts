@@ -3,7 +3,9 @@
 import type { FileUIPart, UIMessage } from "ai";
 import { routeCache } from "./cache.js";
 import { base64Of, fileParts, hashesIn, hashOf, mapFiles, type ChatFiles } from "./files.js";
+import { isEmptyAnswer } from "./messages.js";
 import { withoutInterruptedProviderCalls } from "./state.js";
+import { withAcceptableSteps } from "./steps.js";
 
 /** Returns how many of the oldest messages the model does not get. It grows by half of the limit at a time. */
 export function windowStart(count: number, maxMessages: number): number {
@@ -26,7 +28,8 @@ export async function modelHistory(
     if (content !== undefined) routeCache.set(hash, content, content.length, cacheBytes);
     contents.set(hash, content);
   }
-  return messages.map((message) => mapFiles(withoutInterruptedProviderCalls(message), (part) => {
+  const acceptable = messages.map(withoutInterruptedProviderCalls).map(withAcceptableSteps).filter((m) => !isEmptyAnswer(m));
+  return acceptable.map((message) => mapFiles(message, (part) => {
     const note = (text: string) => ({ type: "text" as const, text: `[The file ${part.filename || part.mediaType} ${text}.]` });
     if (dropped.has(part)) return note("is left out, because the files of this chat are too large");
     const hash = hashOf(part);

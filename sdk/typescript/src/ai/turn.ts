@@ -10,6 +10,7 @@ import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
 import { adoptedAttempt, deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
 import { closeCalls, notRunText, withToolResults } from "./state.js";
+import { markInterruptedStep } from "./steps.js";
 import { StoredChat } from "./stored-chat.js";
 import type { ChatTable, MessageRow } from "./table.js";
 
@@ -157,11 +158,12 @@ async function tryTurn(
       // The inline files of an old chat may exceed the size of a transaction.
       else if (message !== stored[i]) await chat.replaceMessage(row.position, JSON.stringify(message));
     }
-    history.push(closeCalls(message, "followed"));
+    history.push(markInterruptedStep(closeCalls(message, "followed"), row.status));
   }
   const added: UIMessage[] = [];
   for (const message of plan.added) added.push(await storeFiles(withAuthor(closeCalls(message, "followed"), caller)));
-  const base = plan.base ?? withAuthor<UIMessage>({ id: generateId(), role: "assistant", parts: [] }, caller);
+  const base = plan.base ? markInterruptedStep(plan.base, rows.at(-1)?.status)
+    : withAuthor<UIMessage>({ id: generateId(), role: "assistant", parts: [] }, caller);
   const top = last?.position ?? 0;
   const messages = [...history, ...added, base].slice(start).filter((m) => !isEmptyAnswer(m));
   // Some providers refuse a history that begins with an answer.

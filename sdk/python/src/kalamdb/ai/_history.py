@@ -12,7 +12,8 @@ from kalamdb.ai._cache import route_cache
 from kalamdb.ai._files import ChatFiles, base64_of, hash_of, hashes_in, is_file
 from kalamdb.ai._options import Options
 from kalamdb.ai._reducer import Message, Part, map_parts
-from kalamdb.ai._state import without_interrupted_provider_calls
+from kalamdb.ai._state import is_empty_answer, without_interrupted_provider_calls
+from kalamdb.ai._steps import with_acceptable_steps
 
 
 def window_start(count: int, max_messages: int | None) -> int:
@@ -46,7 +47,8 @@ def model_history(messages: list[Message], files: ChatFiles, options: Options) -
         route_cache.set(digest, content, len(content), options.cache_bytes)
         return {**file, "url": f"data:{file['mediaType']};base64,{content}"}
 
-    return [map_parts(without_interrupted_provider_calls(m), is_file, resolve) for m in messages]
+    acceptable = (with_acceptable_steps(without_interrupted_provider_calls(m)) for m in messages)
+    return [map_parts(m, is_file, resolve) for m in acceptable if not is_empty_answer(m)]
 
 
 def _note(file: Part, text: str) -> Part:

@@ -23,6 +23,7 @@ from kalamdb.ai._regenerate import (
 )
 from kalamdb.ai._request import ChatRequest, Refusal, check_new_messages
 from kalamdb.ai._state import NOT_RUN, close_calls, is_empty_answer, with_author, with_tool_results
+from kalamdb.ai._steps import mark_interrupted_step
 from kalamdb.ai._stored import StoredChat, message_of
 from kalamdb.ai._table import ChatTable, Statement
 
@@ -146,6 +147,7 @@ def _try_turn(
     history, changed = _kept_messages(chat, planned, request, author, store_files, keep_large)
     added = [store_files(with_author(close_calls(m, "done", True), author)) for m in plan.added]
     base = plan.base or with_author({"id": _new_id(), "role": "assistant", "parts": []}, author)
+    base = mark_interrupted_step(base, rows[-1]["status"] if rows else None)
     messages = [m for m in [*history, *added, base][planned.start :] if not is_empty_answer(m)]
     if planned.skipped + planned.start > 0:  # some providers refuse to begin with an answer
         messages = messages[next((i for i, m in enumerate(messages) if m["role"] == "user"), 0) :]
@@ -263,7 +265,8 @@ def _kept_messages(
                 changed.append({**row, "message": message})
             elif message is not stored:  # the inline files of an old chat may exceed a transaction
                 chat.replace_message(row, encode(message, "a message"))
-        history.append(close_calls(message, "done", gone_on=True))
+        message = close_calls(message, "done", gone_on=True)
+        history.append(mark_interrupted_step(message, row["status"]))
     return history, changed
 
 
