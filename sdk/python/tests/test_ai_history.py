@@ -103,3 +103,11 @@ async def test_a_cached_file_needs_the_right_to_read_it(chat: Chat) -> None:
     chat.page.files("ai").delete(paths(chat)[0])
     await chat.turn([], question("hi"))
     assert texts(chat.history)[0] == "p[The file p is no longer available.]"
+
+
+async def test_an_oversized_file_displaces_no_other(chat: Chat) -> None:
+    chat.options["max_file_bytes"] = 10_000
+    await chat.turn(say("nice"), photo("p"), fileReferences=True)
+    await chat.turn([], photo("huge", 11_000), fileReferences=True)
+    assert chat.history[0] == photo("p")
+    assert "left out" in texts(chat.history)[-1]

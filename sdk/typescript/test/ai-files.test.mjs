@@ -91,7 +91,7 @@ test("the files of an AI SDK chat", async (t) => {
     assert.deepEqual(counts, [0, 0, 0, 0, 3, 3, 3, 6]);
     const history = await a.send(tab, { files: [photo("huge", 50_000)] });
     assert.deepEqual([fileParts(history), notes(history).at(-1)],
-      [[], "[The file huge is left out, because the files of this chat are too large.]"]);
+      [[photo("p6"), photo("p7")], "[The file huge is left out, because the files of this chat are too large.]"]);
   });
 
   await t.test("stay inline for a page of release 0.5", async (t) => {

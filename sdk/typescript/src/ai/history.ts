@@ -43,20 +43,24 @@ function inlineSize(part: FileUIPart): number {
   return Math.floor((base64Of(part)?.replace(/==?$/, "").length ?? 0) * 3 / 4);
 }
 
-/** Returns the oldest files, without which the rest fit. Each time, it makes room for half of the limit. */
+/** Returns the files that exceed the limit alone, and the oldest ones, without which the rest fit. Each time, it makes room for half of the limit. */
 function droppedFiles(messages: UIMessage[], maxBytes: number, sizeOf: (part: FileUIPart) => number): Set<FileUIPart> {
   const files: { part: FileUIPart; size: number }[] = [];
+  const oversized: FileUIPart[] = [];
   let count = 0;
   let total = 0;
   for (const message of messages) {
     const earlier = files.length;
     for (const part of fileParts([message])) {
       const size = sizeOf(part);
-      if (size > 0) files.push({ part, size });
-      total += size;
+      if (size > maxBytes) oversized.push(part);
+      else if (size > 0) {
+        files.push({ part, size });
+        total += size;
+      }
     }
     if (total <= maxBytes) continue;
     while (total > (count < earlier ? maxBytes / 2 : maxBytes)) total -= files[count++]!.size;
   }
-  return new Set(files.slice(0, count).map((file) => file.part));
+  return new Set([...oversized, ...files.slice(0, count).map((file) => file.part)]);
 }

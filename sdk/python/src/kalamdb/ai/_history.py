@@ -57,16 +57,19 @@ def _note(file: Part, text: str) -> Part:
 
 
 def _dropped_files(messages: list[Message], limit: int, size_of: Callable[[Part], int]) -> set[int]:
-    """Return the `id` of the oldest file parts, without which the rest fit."""
+    """Return the `id` of the oversized file parts, and of the oldest, until the rest fit."""
     files: list[tuple[Part, int]] = []
+    oversized: set[int] = set()
     count = total = 0
     for message in messages:
         earlier = len(files)
-        files += [(p, size) for p in message["parts"] if is_file(p) and (size := size_of(p))]
+        sizes = [(part, size_of(part)) for part in message["parts"] if is_file(part)]
+        oversized.update(id(part) for part, size in sizes if size > limit)
+        files += [(part, size) for part, size in sizes if 0 < size <= limit]
         total += sum(size for _, size in files[earlier:])
         if total <= limit:
             continue
         while total > (limit / 2 if count < earlier else limit):
             total -= files[count][1]
             count += 1
-    return {id(part) for part, _ in files[:count]}
+    return oversized | {id(part) for part, _ in files[:count]}
