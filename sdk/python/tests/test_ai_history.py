@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+from typing import Any
 
 import pytest
 
@@ -111,3 +112,28 @@ async def test_an_oversized_file_displaces_no_other(chat: Chat) -> None:
     await chat.turn([], photo("huge", 11_000), fileReferences=True)
     assert chat.history[0] == photo("p")
     assert "left out" in texts(chat.history)[-1]
+
+
+async def test_a_file_that_is_deleted_before_its_message_is_stored_is_uploaded_again(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    upload = _files.ChatFiles._upload
+
+    def upload_and_lose(*arguments: Any) -> None:
+        monkeypatch.undo()
+        upload(*arguments)
+        chat.page.files("ai").delete(paths(chat)[0])
+
+    monkeypatch.setattr(_files.ChatFiles, "_upload", upload_and_lose)
+    await chat.turn([], photo("lost"), fileReferences=True)
+    assert (chat.history, len(paths(chat)), chat.errors) == ([photo("lost")], 1, [])
+
+
+async def test_an_uploaded_file_is_not_downloaded(
+    chat: Chat, server: Server, chat_account: str
+) -> None:
+    async with Relay(server) as relay, AsyncClient(relay.url, **server.options(chat_account)) as db:
+        chat.route = db.as_user(str(chat.page._transport.acting_user))
+        await chat.turn([], photo("new", 200_000), fileReferences=True)
+        assert chat.history == [photo("new", 200_000)]
+        assert relay.received < 100_000

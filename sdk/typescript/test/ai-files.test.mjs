@@ -167,6 +167,29 @@ test("the files of an AI SDK chat", async (t) => {
     assert.equal(await download(fileParts(await tab.transport.loadMessages("third"))[0].url), photo("kept").url);
   });
 
+  await t.test("survive the deletion of another chat with the same file during their upload", async (t) => {
+    let afterUpload;
+    const transfers = [];
+    const a = filesApp(t, server, { routeClient: { async fetch(url, init) {
+      const response = await fetch(url, init);
+      if (url.includes("/files")) {
+        transfers.push(init.method);
+        await afterUpload?.();
+      }
+      return response;
+    } } });
+    await a.send(a.device({ watch: true }), { files: [photo("shared")] });
+    assert.deepEqual(transfers, ["PUT"]); // the model gets the bytes of the request
+    await a.device({ watch: true }).shows("q", "a");
+    afterUpload = async () => {
+      afterUpload = undefined;
+      await a.db.query("DELETE FROM ai.messages WHERE chat_id = 'c'");
+      await until(async () => await a.fileCount() === 0, "a deleted file");
+    };
+    const history = await a.send(a.device({ id: "other" }), { files: [photo("shared")] });
+    assert.deepEqual([fileParts(history), await a.fileCount(), await a.inlineCount(), a.errors], [[photo("shared")], 1, 0, []]);
+  });
+
   await t.test("leave a chat that has outgrown a result, which then goes on", async (t) => {
     const server = await chatServer(t, { KALAMDB_LIMITS_RESULT_SIZE: "6MiB" });
     const a = filesApp(t, server, { options: { maxFileBytes: 1_000_000 } });

@@ -3,6 +3,7 @@ import type { FileUIPart, UIMessage } from "ai";
 import { KalamError } from "../errors.js";
 import type { Files } from "../files.js";
 import { quoted } from "../names.js";
+import type { Statement } from "../requests.js";
 import { ByteCache } from "./cache.js";
 import type { ChatTable } from "./table.js";
 
@@ -70,9 +71,9 @@ export class ChatFiles {
   private readonly files: Files;
   private readonly filesTable: string;
   private readonly folder: string;
-  /** References by data: URL, so that a request that starts over uploads nothing twice. */
-  private readonly uploaded = new Map<string, string>();
-  private uploadFailed = false;
+  /** This request's uploads by data: URL, so that it transfers nothing twice. */
+  private readonly uploaded = new Map<string, { hash: string; content: Uint8Array; part: FileUIPart }>();
+  private uploadError: Error | undefined;
 
   constructor(private readonly table: ChatTable) {
     this.files = table.db.files(table.namespace, table.options);
@@ -85,19 +86,48 @@ export class ChatFiles {
    * After a failed upload, files stay in their messages.
    */
   async store(message: UIMessage, onError: (error: unknown) => void): Promise<UIMessage> {
-    for (const part of fileParts([message])) {
-      if (this.uploadFailed || part.url.length <= maxInlineLength || this.uploaded.has(part.url)) continue;
+    await this.uploadAll(fileParts([message]), onError);
+    return mapFiles(message, (part) => this.uploaded.has(part.url) ? { ...part, url: scheme + this.uploaded.get(part.url)!.hash } : part);
+  }
+
+  /**
+   * Returns statements that fail with DUPLICATE_KEY if one of this request's uploads is gone. Until
+   * its reference is stored, a file is deleted together with any other message that has the same content.
+   */
+  failIfUploadsDeleted(): Statement[] {
+    const paths = this.uploadedHashes().map((hash) => this.folder + hash);
+    return paths.length === 0 ? [] : [{
+      sql: `INSERT INTO ${this.table.name} (chat_id, id, position) SELECT $1, '', 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice ` +
+        `WHERE (SELECT COUNT(*) FROM ${this.filesTable} WHERE path IN ($2)) < $3`,
+      params: [this.table.chatId, paths, paths.length],
+    }];
+  }
+
+  /** Repeats those of this request's uploads that have been deleted. */
+  async restoreUploads(onError: (error: unknown) => void): Promise<void> {
+    const found = await this.find(this.uploadedHashes());
+    const deleted = [...this.uploaded.values()].filter(({ hash }) => !found.has(hash)).map(({ part }) => part);
+    for (const { url } of deleted) this.uploaded.delete(url);
+    await this.uploadAll(deleted, onError);
+  }
+
+  private uploadedHashes(): string[] {
+    return [...new Set([...this.uploaded.values()].map(({ hash }) => hash))];
+  }
+
+  private async uploadAll(parts: FileUIPart[], onError: (error: unknown) => void): Promise<void> {
+    for (const part of parts) {
+      if (this.uploadError || part.url.length <= maxInlineLength || this.uploaded.has(part.url)) continue;
       const content = decodeBase64(base64Of(part));
       if (!content) continue;
       try {
-        this.uploaded.set(part.url, scheme + await this.upload(content, part.mediaType));
+        this.uploaded.set(part.url, { hash: await this.upload(content, part.mediaType), content, part });
       } catch (cause) {
-        this.uploadFailed = true;
-        onError(new Error(`a file stays in its message, because its upload failed: ${(cause as Error).message}; ` +
+        this.uploadError = cause as Error;
+        onError(new Error(`a file stays in its message, because its upload failed: ${this.uploadError.message}; ` +
           "allow the upload, or set fileReferences to false", { cause }));
       }
     }
-    return mapFiles(message, (part) => this.uploaded.has(part.url) ? { ...part, url: this.uploaded.get(part.url)! } : part);
   }
 
   /** Stores a file, and returns its hash. */
@@ -130,6 +160,8 @@ export class ChatFiles {
 
   /** Returns a file's content in base64, or undefined if it was deleted or replaced since `find`. */
   async download(hash: string, { id }: ChatFile): Promise<string | undefined> {
+    const upload = [...this.uploaded.values()].find((file) => file.hash === hash);
+    if (upload) return encodeBase64(upload.content);
     try {
       const response = await this.files.get({ id });
       if (response.headers.get("ETag")?.includes(hash) !== false) return encodeBase64(new Uint8Array(await response.arrayBuffer()));

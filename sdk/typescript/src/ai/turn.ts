@@ -55,6 +55,7 @@ export async function beginTurn(table: ChatTable, files: ChatFiles, request: Cha
   let keepLarge = false;
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
+      await files.restoreUploads(options.onError);
       const turn = await tryTurn(table, files, { ...request, messages }, options, keepLarge);
       if (turn) return turn;
     } catch (error) {
@@ -185,6 +186,7 @@ async function tryTurn(
   await table.db.transaction([
     failIfChanged(table, top),
     ...(last ? [failIfDeleted(table, last.id)] : []),
+    ...files.failIfUploadsDeleted(),
     ...settlement.guards,
     ...deletions(table, changed, isAttempt ? undefined : tail[0]),
     ...(isAttempt ? setAside(table, tail, removed, turn.position) : []),

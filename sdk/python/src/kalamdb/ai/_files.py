@@ -10,7 +10,7 @@ from kalamdb._errors import KalamError, PermissionDeniedError
 from kalamdb._values import Row
 from kalamdb.ai._cache import ByteCache
 from kalamdb.ai._reducer import Message, Part, map_parts
-from kalamdb.ai._table import ChatTable
+from kalamdb.ai._table import ChatTable, Statement
 
 _SCHEME = "kalamdb-file:"
 _REFERENCE = f"{_SCHEME}[0-9a-f]{{64}}"
@@ -63,15 +63,36 @@ class ChatFiles:
         self._files = table.db.files(table.namespace)
         self._files_table = f"`{table.namespace}`.user_files"
         self._folder = f"chat-files/{table.table}/"
-        self._uploaded: set[str] = set()  # so that a request that starts over uploads nothing twice
-        self._upload_failed = False
+        # This request's uploads by hash, so that it transfers nothing twice.
+        self._uploaded: dict[str, tuple[Part, bytes]] = {}
+        self._upload_error: Exception | None = None
 
     def store(self, message: Message) -> Message:
         """Upload a message's large files, and return it with references, or else itself."""
         return map_parts(message, is_file, self._store)
 
+    def fail_if_uploads_deleted(self) -> list[Statement]:
+        """Return statements that fail with DUPLICATE_KEY if one of this request's uploads is gone.
+
+        Until its reference is stored, a file is deleted together with any other message that has
+        the same content.
+        """
+        if not (paths := [self._folder + digest for digest in self._uploaded]):
+            return []
+        sql = (
+            f"INSERT INTO {self._table.name} (chat_id, id, position) "
+            "SELECT $1, '', 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice "
+            f"WHERE (SELECT COUNT(*) FROM {self._files_table} WHERE path IN ($2)) < $3"
+        )
+        return [(sql, [self._table.chat_id, paths, len(paths)])]
+
+    def restore_uploads(self) -> None:
+        """Repeat those of this request's uploads that have been deleted."""
+        for digest in self._uploaded.keys() - self.find(list(self._uploaded)).keys():
+            self._store(self._uploaded.pop(digest)[0])
+
     def _store(self, file: Part) -> Part:
-        if self._upload_failed or len(file["url"]) <= _MAX_INLINE_LENGTH:
+        if self._upload_error or len(file["url"]) <= _MAX_INLINE_LENGTH:
             return file
         try:
             content = base64.b64decode(base64_of(file), validate=True)
@@ -84,7 +105,7 @@ class ChatFiles:
             if digest not in self._uploaded:
                 self._upload(digest, content, file.get("mediaType"))
         except (KalamError, ValueError) as cause:
-            self._upload_failed = True
+            self._upload_error = cause
             error = RuntimeError(
                 f"a file stays in its message, because its upload failed ({cause}); "
                 "allow the upload, or set file_references to False"
@@ -92,7 +113,7 @@ class ChatFiles:
             error.__cause__ = cause
             self._report(error)
             return file
-        self._uploaded.add(digest)
+        self._uploaded[digest] = file, content
         return {**file, "url": _SCHEME + digest}
 
     def _upload(self, digest: str, content: bytes, media_type: str | None) -> None:
@@ -113,6 +134,8 @@ class ChatFiles:
 
     def download(self, file: Row) -> str | None:
         """Return a content in base64, or None if it was deleted or replaced since `find`."""
+        if upload := self._uploaded.get(file["sha256"]):
+            return base64.b64encode(upload[1]).decode()
         try:
             content = self._files.get_by_id(file["id"])
         except KalamError as error:

@@ -74,6 +74,7 @@ def begin_turn(table: ChatTable, files: ChatFiles, request: ChatRequest, options
     keep_large = False
     for _ in range(_MAX_ATTEMPTS):
         try:
+            files.restore_uploads()
             if turn := _try_turn(table, files, request, options, keep_large):
                 return turn
         except KalamError as error:
@@ -177,6 +178,7 @@ def _try_turn(
     table.db.transaction(
         [
             *_guards(table, last),
+            *files.fail_if_uploads_deleted(),
             *guards,
             *_deletions(table, changed, [] if is_attempt else tail),
             *(set_aside(table, tail, removed, turn.position) if is_attempt else []),
