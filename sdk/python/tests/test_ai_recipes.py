@@ -221,6 +221,20 @@ async def test_the_model_gets_files(chat: Chat, generate: Generate, model: Model
     assert model.history() == [f"user: Look {' '.join(urls.values())}"]
 
 
+async def test_a_chat_goes_on_after_a_refused_file(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    url = f"data:audio/mpeg;base64,{'A' * 8000}"
+    song = {"type": "file", "mediaType": "audio/mpeg", "filename": "a.mp3", "url": url}
+    await chat.turn(generate, question("Listen", song), fileReferences=True)
+    assert chat.errors.pop()
+    for text in ("Well?", "Thanks"):
+        model.reply(says("I can't."))
+        await chat.turn(generate, question(text), fileReferences=True)
+        assert chat.errors == []
+        assert "[The file a.mp3 is left out, because a request" in model.history()[0]
+
+
 async def test_the_error_of_a_provider_is_reported_and_not_stored(
     chat: Chat, generate: Generate
 ) -> None:

@@ -94,6 +94,36 @@ test("the files of an AI SDK chat", async (t) => {
       [[photo("p6"), photo("p7")], "[The file huge is left out, because the files of this chat are too large.]"]);
   });
 
+  await t.test("become notes once they have failed an answer", async (t) => {
+    const zip = { ...photo("zip"), mediaType: "application/zip" };
+    zip.url = zip.url.replace("image/png", zip.mediaType);
+    const note = (name) => `[The file ${name} is left out, because a request with it failed.]`;
+    const { histories, generate } = recorder();
+    let ending;
+    const a = filesApp(t, server, { generate(call) {
+      const answer = generate(call);
+      return ending ? streamOf(ending) : answer;
+    } });
+    const fails = { type: "error", errorText: "refused" };
+    /** Runs turns in a new chat. Returns the files and notes that the model got in each. */
+    const run = async (id, file, ...turns) => {
+      const { chat } = a.device({ id });
+      histories.length = 0;
+      for (const [i, turn] of turns.entries()) {
+        ending = turn.ending;
+        await (turn.again ? chat.regenerate() : chat.sendMessage({ text: "q", files: i === 0 ? [file] : [] }));
+        await a.finished();
+      }
+      return histories.map((history) => String([...fileParts(history).map((part) => part.filename), ...notes(history)]));
+    };
+    assert.deepEqual(await run("refused", zip, { ending: fails }, {}, {}), ["zip", note("zip"), note("zip")]);
+    assert.deepEqual(await run("retried", zip, { ending: fails }, { again: true }, { ending: fails }, {}), Array(4).fill("zip"));
+    assert.deepEqual(await run("stopped", zip, { ending: { type: "abort" } }, {}, {}), Array(3).fill("zip"));
+    assert.deepEqual(await run("outage", photo("p"), { ending: fails }, {}, {}), Array(3).fill("p"));
+    assert.deepEqual(await run("blind", photo("p"), { ending: fails }, { ending: fails }, {}, {}), ["p", "p", note("p"), note("p")]);
+    assert.equal(fileParts(await a.device().transport.loadMessages("refused")).length, 1);
+  });
+
   await t.test("stay inline for a page of release 0.5", async (t) => {
     const a = filesApp(t, server);
     await a.post(request(withPhoto("beach")));

@@ -17,7 +17,7 @@ const members = { ann: "writer", bob: "writer", cy: "reader", di: "admin" };
 let lastId = 0;
 
 function randomQuestion(id = `q${++lastId}`) {
-  const file = () => ({ type: "file", mediaType: "image/png", url: oneOf(`data:image/png;base64,${oneOf("A", "B", "C").repeat(oneOf(8, 6000))}`,
+  const file = () => ({ type: "file", mediaType: oneOf("image/png", "image/png", "audio/mpeg"), url: oneOf(`data:image/png;base64,${oneOf("A", "B", "C").repeat(oneOf(8, 6000))}`,
     `https://files.example/link#kalamdb-file:${"0".repeat(64)}`) });
   const odd = below(15) === 0 ? [oneOf({ type: "text" }, { type: "video" }, { type: "tool-x", toolCallId: "1", state: "output-denied" })] : [];
   return { id, role: "user", parts: [{ type: "text", text: id }, ...(below(3) === 0 ? several(3, file) : []), ...odd],
@@ -25,6 +25,7 @@ function randomQuestion(id = `q${++lastId}`) {
 }
 
 function randomAnswer(continued, regenerates) {
+  if (below(8) === 0) return [{ type: "start", messageId: `a${++lastId}` }, { type: "error", errorText: "refused" }];
   if (regenerates && below(2) === 0) {
     return [{ type: "start", messageId: `a${++lastId}` }, { type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta: oneOf("", "cut") },
       oneOf({ type: "abort" }, { type: "error", errorText: "failed" })];

@@ -58,6 +58,11 @@ export function base64Of({ url }: FileUIPart): string | undefined {
   return header ? url.slice(header[0].length) : undefined;
 }
 
+/** Returns a text to put in place of a file, such as "[The file a.png is no longer available.]". */
+export function fileNote(part: FileUIPart, text: string): Part {
+  return { type: "text", text: `[The file ${part.filename || part.mediaType} ${text}.]` };
+}
+
 /** Turns the links that a page has shown back into references. */
 export function withoutLinks(message: UIMessage): UIMessage {
   return mapFiles(message, (part) => {

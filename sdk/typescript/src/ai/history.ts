@@ -2,7 +2,7 @@
 // chat, so that a request usually begins like the previous one, in whichever process it runs.
 import type { FileUIPart, UIMessage } from "ai";
 import { routeCache } from "./cache.js";
-import { base64Of, fileParts, hashesIn, hashOf, mapFiles, type ChatFiles } from "./files.js";
+import { base64Of, fileNote, fileParts, hashesIn, hashOf, mapFiles, type ChatFiles } from "./files.js";
 import { isEmptyAnswer } from "./messages.js";
 import { withoutInterruptedProviderCalls } from "./state.js";
 import { withAcceptableSteps } from "./steps.js";
@@ -30,12 +30,11 @@ export async function modelHistory(
   }
   const acceptable = messages.map(withoutInterruptedProviderCalls).map(withAcceptableSteps).filter((m) => !isEmptyAnswer(m));
   return acceptable.map((message) => mapFiles(message, (part) => {
-    const note = (text: string) => ({ type: "text" as const, text: `[The file ${part.filename || part.mediaType} ${text}.]` });
-    if (dropped.has(part)) return note("is left out, because the files of this chat are too large");
+    if (dropped.has(part)) return fileNote(part, "is left out, because the files of this chat are too large");
     const hash = hashOf(part);
     if (!hash) return part;
     const content = contents.get(hash);
-    return content === undefined ? note("is no longer available") : { ...part, url: `data:${part.mediaType};base64,${content}` };
+    return content === undefined ? fileNote(part, "is no longer available") : { ...part, url: `data:${part.mediaType};base64,${content}` };
   }));
 }
 

@@ -8,11 +8,11 @@ import type { AnswerStatus } from "./state.js";
 type Part = UIMessage["parts"][number] & { interrupted?: boolean };
 
 /**
- * Marks the last step of a stopped or failed answer, if the model can't get it as it is. The mark
+ * Marks the last step of an answer that is not "done", if the model can't get it as it is. The mark
  * is stored only when the answer continues, because its row's status is then lost.
  */
 export function markInterruptedStep<M extends UIMessage>(message: M, status: AnswerStatus | undefined): M {
-  if (status !== "stopped" && status !== "error") return message;
+  if (status === undefined || status === "done") return message;
   const step = stepsOf(message).at(-1)!;
   if (step[0]?.type !== "step-start" || !step.some((part) => part.type === "reasoning" || hasItemId(part))) return message;
   return { ...message, parts: message.parts.map((part) => part === step[0] ? { ...part, interrupted: true } : part) };

@@ -8,6 +8,7 @@ import { hashesIn, withoutLinks, type ChatFiles } from "./files.js";
 import { windowStart } from "./history.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
+import { withoutRefusedFiles } from "./refused-files.js";
 import { adoptedAttempt, deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
 import { closeCalls, notRunText, withToolResults } from "./state.js";
 import { markInterruptedStep } from "./steps.js";
@@ -166,7 +167,8 @@ async function tryTurn(
   const base = plan.base ? markInterruptedStep(plan.base, rows.at(-1)?.status)
     : withAuthor<UIMessage>({ id: generateId(), role: "assistant", parts: [] }, caller);
   const top = last?.position ?? 0;
-  const messages = [...history, ...added, base].slice(start).filter((m) => !isEmptyAnswer(m));
+  const { accepted, recordRefused } = withoutRefusedFiles(table, rows, history, caller);
+  const messages = [...accepted, ...added, base].slice(start).filter((m) => !isEmptyAnswer(m));
   // Some providers refuse a history that begins with an answer.
   if (skipped + start > 0) messages.splice(0, messages.findIndex((m) => m.role === "user"));
   const tail = rows.slice(plan.keep);
@@ -187,6 +189,7 @@ async function tryTurn(
     failIfChanged(table, top),
     ...(last ? [failIfDeleted(table, last.id)] : []),
     ...files.failIfUploadsDeleted(),
+    ...recordRefused,
     ...settlement.guards,
     ...deletions(table, changed, isAttempt ? undefined : tail[0]),
     ...(isAttempt ? setAside(table, tail, removed, turn.position) : []),

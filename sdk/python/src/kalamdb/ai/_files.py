@@ -45,6 +45,12 @@ def base64_of(file: Part) -> str:
     return file["url"][header.end() :] if header else ""
 
 
+def file_note(file: Part, text: str) -> Part:
+    """Return a text to put in place of a file: "[The file a.png is no longer available.]"."""
+    name = file.get("filename") or file["mediaType"]
+    return {"type": "text", "text": f"[The file {name} {text}.]"}
+
+
 def without_links(message: Message) -> Message:
     """Turn the links that a page has shown back into references."""
 

@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable
 
 from kalamdb.ai._cache import route_cache
-from kalamdb.ai._files import ChatFiles, base64_of, hash_of, hashes_in, is_file
+from kalamdb.ai._files import ChatFiles, base64_of, file_note, hash_of, hashes_in, is_file
 from kalamdb.ai._options import Options
 from kalamdb.ai._reducer import Message, Part, map_parts
 from kalamdb.ai._state import is_empty_answer, without_interrupted_provider_calls
@@ -37,23 +37,18 @@ def model_history(messages: list[Message], files: ChatFiles, options: Options) -
 
     def resolve(file: Part) -> Part:
         if id(file) in dropped:
-            return _note(file, "is left out, because the files of this chat are too large")
+            return file_note(file, "is left out, because the files of this chat are too large")
         if (digest := hash_of(file)) is None:
             return file
         # Users can share an entry: `find` has shown that this one may read the same content.
         content = digest in found and (route_cache.get(digest) or files.download(found[digest]))
         if not content:
-            return _note(file, "is no longer available")
+            return file_note(file, "is no longer available")
         route_cache.set(digest, content, len(content), options.cache_bytes)
         return {**file, "url": f"data:{file['mediaType']};base64,{content}"}
 
     acceptable = (with_acceptable_steps(without_interrupted_provider_calls(m)) for m in messages)
     return [map_parts(m, is_file, resolve) for m in acceptable if not is_empty_answer(m)]
-
-
-def _note(file: Part, text: str) -> Part:
-    name = file.get("filename") or file["mediaType"]
-    return {"type": "text", "text": f"[The file {name} {text}.]"}
 
 
 def _dropped_files(messages: list[Message], limit: int, size_of: Callable[[Part], int]) -> set[int]:

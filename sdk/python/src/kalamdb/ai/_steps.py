@@ -10,11 +10,11 @@ from kalamdb.ai._reducer import Message, Part, is_call, tool_name
 
 
 def mark_interrupted_step(message: Message, status: str | None) -> Message:
-    """Mark the last step of a stopped or failed answer, if the model can't get it as it is.
+    """Mark the last step of an answer that is not "done", if the model can't get it as it is.
 
     The mark is stored only when the answer continues, because its row's status is then lost.
     """
-    if status not in ("stopped", "error") or not (step := _steps(message)[-1]):
+    if status in (None, "done") or not (step := _steps(message)[-1]):
         return message
     needs_mark = any(part["type"] == "reasoning" or _has_item_id(part) for part in step)
     if step[0]["type"] != "step-start" or not needs_mark:

@@ -12,6 +12,7 @@ from kalamdb.ai._json import encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
 from kalamdb.ai._reducer import Chunk, Message, is_call, pick
+from kalamdb.ai._refused_files import without_refused_files
 from kalamdb.ai._regenerate import (
     adopted_attempt,
     delete_aside,
@@ -146,6 +147,7 @@ def _try_turn(
         return None
 
     history, changed = _kept_messages(chat, planned, request, author, store_files, keep_large)
+    history, record_refused = without_refused_files(table, rows, history)
     added = [store_files(with_author(close_calls(m, "done", True), author)) for m in plan.added]
     base = plan.base or with_author({"id": _new_id(), "role": "assistant", "parts": []}, author)
     base = mark_interrupted_step(base, rows[-1]["status"] if rows else None)
@@ -179,6 +181,7 @@ def _try_turn(
         [
             *_guards(table, last),
             *files.fail_if_uploads_deleted(),
+            *record_refused,
             *guards,
             *_deletions(table, changed, [] if is_attempt else tail),
             *(set_aside(table, tail, removed, turn.position) if is_attempt else []),
