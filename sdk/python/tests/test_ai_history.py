@@ -8,7 +8,7 @@ import pytest
 
 from chat import Chat, example, question, say, stub, texts
 from harness import Server
-from kalamdb import AsyncClient, Client
+from kalamdb import AsyncClient, Client, KalamError
 from kalamdb.ai import Message, _files
 from kalamdb.ai._cache import ByteCache
 from relay import Relay
@@ -137,3 +137,19 @@ async def test_an_uploaded_file_is_not_downloaded(
         await chat.turn([], photo("new", 200_000), fileReferences=True)
         assert chat.history == [photo("new", 200_000)]
         assert relay.received < 100_000
+
+
+async def test_a_file_that_fits_nowhere_is_refused_and_the_chat_goes_on(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: Any) -> None:
+        raise KalamError("QUOTA_EXCEEDED", "the quota is full")
+
+    monkeypatch.setattr(_files.ChatFiles, "_upload", refuse)
+    huge = photo("huge", 13 << 20)
+    answer = await chat.post(lambda _: [], huge, fileReferences=True)
+    assert (answer.status, chat.rows()) == (413, [])
+    assert answer.body == "the file huge could not be stored: the quota is full"
+    assert await chat.turn([], huge, question("hi"), fileReferences=True) == 200
+    assert texts(chat.history) == ["huge[The file huge could not be stored.]", "hi"]
+    chat.errors.clear()

@@ -260,6 +260,20 @@ test("the files of an AI SDK chat", async (t) => {
     await until(async () => await a.fileCount() === 1, "a deleted file");
   });
 
+  await t.test("are refused if they fit neither the quota nor a request, and the chat goes on", async (t) => {
+    const server = await chatServer(t, { KALAMDB_FILES_QUOTA: "1500KiB", KALAMDB_LIMITS_BODY_SIZE: "1MiB" });
+    const a = filesApp(t, server);
+    const tab = a.device({ watch: true });
+    await a.send(tab, { files: [photo("first", 1e6)] });
+    await tab.chat.sendMessage({ text: "q", files: [photo("second", 1e6)] });
+    assert.match(tab.chat.error.message, /^the file second could not be stored: .*quota/);
+    assert.equal((await a.post({ ...request(withPhoto("second", 1e6)), fileReferences: true })).status, 413);
+    const history = await a.send(tab, { files: [photo("small")] });
+    assert.deepEqual([fileParts(history).map((part) => part.filename), notes(history), await a.inlineCount()],
+      [["first", "small"], ["[The file second could not be stored.]"], 0]);
+    await tab.shows("q", "a", "[The file second could not be stored.]q", "q", "a");
+  });
+
   await t.test("stay in their message if the upload is refused", async (t) => {
     await server.sql("REVOKE SELECT, INSERT, UPDATE, DELETE ON ai.user_files FROM user");
     const a = filesApp(t, server);

@@ -46,7 +46,7 @@ export interface AnswerOptions extends TableOptions {
 
 /** The result of {@link streamAnswer}. */
 export interface Answer {
-  /** The response for the transport. Its status is 400, 403 or 409 if the request was refused. */
+  /** The response for the transport. Its status is 400, 403, 409 or 413 if the request was refused. */
   response: Response;
   /** Resolves when the answer has ended, and never rejects. A serverless function must wait for it. */
   done: Promise<void>;

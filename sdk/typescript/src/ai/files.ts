@@ -5,6 +5,7 @@ import type { Files } from "../files.js";
 import { quoted } from "../names.js";
 import type { Statement } from "../requests.js";
 import { ByteCache } from "./cache.js";
+import { Refusal } from "./plan.js";
 import type { ChatTable } from "./table.js";
 
 const scheme = "kalamdb-file:";
@@ -114,6 +115,23 @@ export class ChatFiles {
     const deleted = [...this.uploaded.values()].filter(({ hash }) => !found.has(hash)).map(({ part }) => part);
     for (const { url } of deleted) this.uploaded.delete(url);
     await this.uploadAll(deleted, onError);
+  }
+
+  /**
+   * Handles a transaction that was refused for its size after a failed upload. It refuses the request
+   * if its last message has such a file. A page sends that message again before its next one, so
+   * earlier messages are returned with notes instead. Returns undefined for any other error.
+   */
+  withoutUnstorable(messages: UIMessage[], error: KalamError): UIMessage[] | undefined {
+    if (!this.uploadError || !["PAYLOAD_TOO_LARGE", "QUOTA_EXCEEDED"].includes(error.code)) return undefined;
+    const isUnstored = (part: FileUIPart): boolean => part.url.length > maxInlineLength && !!base64Of(part) && !this.uploaded.has(part.url);
+    if (fileParts(messages.slice(0, -1)).some(isUnstored)) {
+      this.uploadError = undefined; // the last message's files may still fit
+      return messages.map((m) => m === messages.at(-1) ? m : mapFiles(m, (part) => isUnstored(part) ? fileNote(part, "could not be stored") : part));
+    }
+    const file = fileParts(messages).find(isUnstored);
+    if (file) throw new Refusal(413, `the file ${file.filename || file.mediaType} could not be stored: ${this.uploadError.message}`);
+    return undefined;
   }
 
   private uploadedHashes(): string[] {

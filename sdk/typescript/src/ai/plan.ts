@@ -18,7 +18,7 @@ export const stubPart = { type: "stored" };
 
 /** A request that is refused with an HTTP status. */
 export class Refusal extends Error {
-  constructor(readonly status: 400 | 403 | 409, message: string) {
+  constructor(readonly status: 400 | 403 | 409 | 413, message: string) {
     super(message);
   }
 }

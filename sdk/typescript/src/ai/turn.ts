@@ -52,7 +52,7 @@ export interface Turn {
 
 /** Stores a request's messages and an empty answer in one transaction, after stopping any running answer. */
 export async function beginTurn(table: ChatTable, files: ChatFiles, request: ChatRequest, options: TurnOptions): Promise<Turn> {
-  const messages = request.messages.map(withoutLinks);
+  let messages = request.messages.map(withoutLinks);
   let keepLarge = false;
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     try {
@@ -67,7 +67,11 @@ export async function beginTurn(table: ChatTable, files: ChatFiles, request: Cha
       if (error.code === "PAYLOAD_TOO_LARGE" && !keepLarge) keepLarge = true;
       else if (error.code === "PAYLOAD_TOO_LARGE" && messages.at(-1)!.role === "assistant") {
         throw new Refusal(409, "this answer is too large to continue; send a new message");
-      } else if (!["DUPLICATE_KEY", "TRANSACTION_CONFLICT"].includes(error.code)) throw error;
+      } else if (!["DUPLICATE_KEY", "TRANSACTION_CONFLICT"].includes(error.code)) {
+        const smaller = files.withoutUnstorable(messages, error);
+        if (!smaller) throw error;
+        messages = smaller;
+      }
     }
   }
   throw new Refusal(409, "other requests keep changing this chat; try again");

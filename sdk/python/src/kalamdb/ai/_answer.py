@@ -25,7 +25,7 @@ from kalamdb.ai._writer import Writer, uncancellable
 @dataclass(frozen=True)
 class _Response:
     status: int
-    """The HTTP status: 200, or 400, 403 or 409 if the request was refused."""
+    """The HTTP status: 200, or 400, 403, 409 or 413 if the request was refused."""
     body: str
     media_type: str
     _done: Future[None] = field(repr=False)

@@ -5,11 +5,13 @@ import hashlib
 import re
 import time
 from collections.abc import Callable
+from functools import partial
 
 from kalamdb._errors import KalamError, PermissionDeniedError
 from kalamdb._values import Row
 from kalamdb.ai._cache import ByteCache
 from kalamdb.ai._reducer import Message, Part, map_parts
+from kalamdb.ai._request import Refusal
 from kalamdb.ai._table import ChatTable, Statement
 
 _SCHEME = "kalamdb-file:"
@@ -97,8 +99,36 @@ class ChatFiles:
         for digest in self._uploaded.keys() - self.find(list(self._uploaded)).keys():
             self._store(self._uploaded.pop(digest)[0])
 
+    def without_unstorable(
+        self, messages: list[Message], error: KalamError
+    ) -> list[Message] | None:
+        """Handle a transaction that was refused for its size after a failed upload.
+
+        Refuse the request if its last message has such a file. A page sends that message again
+        before its next one, so earlier messages are returned with notes instead. Return None for
+        any other error.
+        """
+        if not self._upload_error or error.code not in ("PAYLOAD_TOO_LARGE", "QUOTA_EXCEEDED"):
+            return None
+        uploaded = {file["url"] for file, _ in self._uploaded.values()}
+
+        def is_unstored(part: Part) -> bool:
+            is_large = is_file(part) and len(part["url"]) > _MAX_INLINE_LENGTH
+            return is_large and bool(base64_of(part)) and part["url"] not in uploaded
+
+        *earlier, last = messages
+        if any(is_unstored(part) for m in earlier for part in m["parts"]):
+            self._upload_error = None  # the last message's files may still fit
+            note = partial(file_note, text="could not be stored")
+            return [*(map_parts(m, is_unstored, note) for m in earlier), last]
+        if file := next(filter(is_unstored, last["parts"]), None):
+            name = file.get("filename") or file["mediaType"]
+            cause = getattr(self._upload_error, "message", self._upload_error)
+            raise Refusal(413, f"the file {name} could not be stored: {cause}")
+        return None
+
     def _store(self, file: Part) -> Part:
-        if self._upload_error or len(file["url"]) <= _MAX_INLINE_LENGTH:
+        if len(file["url"]) <= _MAX_INLINE_LENGTH:
             return file
         try:
             content = base64.b64decode(base64_of(file), validate=True)
@@ -107,6 +137,8 @@ class ChatFiles:
         if not content:
             return file
         digest = hashlib.sha256(content).hexdigest()
+        if self._upload_error and digest not in self._uploaded:
+            return file
         try:
             if digest not in self._uploaded:
                 self._upload(digest, content, file.get("mediaType"))

@@ -86,6 +86,8 @@ def begin_turn(table: ChatTable, files: ChatFiles, request: ChatRequest, options
             elif error.code == "PAYLOAD_TOO_LARGE" and continues:
                 problem = "this answer is too large to continue"
                 raise Refusal(409, f"{problem}; send a new message") from error
+            elif smaller := files.without_unstorable(request.messages, error):
+                request = replace(request, messages=smaller)
             elif error.code not in ("DUPLICATE_KEY", "TRANSACTION_CONFLICT"):
                 raise
     raise Refusal(409, "other requests keep changing this chat; try again")
