@@ -41,6 +41,9 @@ class Tools:
 
     async def send_mail(self, to: str) -> str:
         """Send a mail."""
+        if to == "nobody":
+            await eventually(lambda: self.mails, "another mail is sent")
+            raise RuntimeError("no such address")
         self.mails.append(to)
         await self._hang()
         return "sent"
@@ -206,6 +209,19 @@ async def test_an_interrupted_tool_is_not_run_again(
         assert chat.errors == []
         assert INTERRUPTED in model.history()[2]
     assert len(tools.mails + tools.cities) == 1
+
+
+@pytest.mark.parametrize("recipe", ["with_langgraph.py", "with_pydantic_ai.py"])
+async def test_a_sent_mail_does_not_fail_with_another(
+    chat: Chat, generate: Generate, model: ModelAPI, tools: Tools
+) -> None:
+    tools.hang = True
+    model.reply(uses("send_mail", "bad", to="nobody"), MAIL)
+    await chat.turn(generate, question("Tell both"))
+    await chat.turn(generate, decided(chat.last(), True, True))
+    assert "no such address" in str(chat.errors.pop())
+    assert tools.mails == ["Ann"]
+    assert [call["errorText"] for call in calls(chat.last())] == [INTERRUPTED] * 2
 
 
 async def test_the_model_gets_files(chat: Chat, generate: Generate, model: ModelAPI) -> None:

@@ -44,6 +44,8 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
             chunk = json.loads(encodable.encode(adapter.sdk_version))
             if chunk["type"] == "error" and failure:
                 raise failure  # the chunk has the exception's text, which may contain secrets
+            if failure and chunk["type"].startswith("tool-"):
+                continue  # the adapter reports open calls as failed, but they may have taken effect
             if chunk["type"] == "tool-output-available":
                 chunk.setdefault("output", None)
             # The adapter announces an approved call again, which would make the page run it too.
