@@ -24,6 +24,10 @@ def says(text: str, hangs: bool = False) -> Item:
     return {**item, "hangs": True} if hangs else item
 
 
+def refuses(text: str) -> Item:
+    return {**says(text), "content": [{"type": "refusal", "refusal": text}]}
+
+
 def uses(name: str, call_id: str, **arguments: object) -> Item:
     call = {"name": name, "call_id": call_id, "arguments": json.dumps(arguments)}
     return {"type": "function_call", "status": "completed", **call}
@@ -124,6 +128,11 @@ def _item_events(item: Item, index: int) -> Iterator[Item]:
         yield {**added, "item": {**item, "content": [], "status": "in_progress"}}
         [part], kinds = item["content"], ("content_part", "output_text")
         at |= {"content_index": 0, "logprobs": []}
+    if part["type"] == "refusal":
+        yield {"type": "response.content_part.added", **at, "part": {**part, "refusal": ""}}
+        yield {"type": "response.refusal.delta", **at, "delta": part["refusal"]}
+        yield {"type": "response.refusal.done", **at, "refusal": part["refusal"]}
+        return
     yield {"type": f"response.{kinds[0]}.added", **at, "part": {**part, "text": ""}}
     for delta in (part["text"][:2], part["text"][2:]):
         yield {"type": f"response.{kinds[1]}.delta", **at, "delta": delta}

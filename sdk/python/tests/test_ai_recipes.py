@@ -20,7 +20,7 @@ from langgraph.types import interrupt
 
 from chat import INTERRUPTED, Chat, calls, decided, eventually, example, question, texts
 from kalamdb.ai import Generate, run_langgraph
-from model_api import ModelAPI, says, thinks, uses
+from model_api import ModelAPI, refuses, says, thinks, uses
 
 MAIL = uses("send_mail", "mail", to="Ann")
 MAIL_SHOWN = "mail: send_mail {'to': 'Ann'}"
@@ -222,6 +222,33 @@ async def test_a_sent_mail_does_not_fail_with_another(
     assert "no such address" in str(chat.errors.pop())
     assert tools.mails == ["Ann"]
     assert [call["errorText"] for call in calls(chat.last())] == [INTERRUPTED] * 2
+
+
+async def test_a_refusal_is_the_answer(chat: Chat, generate: Generate, model: ModelAPI) -> None:
+    model.reply(thinks("better not"), refuses("I can't."))
+    await chat.turn(generate, question("Help"))
+    assert (chat.errors, chat.rows()[-1]["status"]) == ([], "done")
+    assert texts([chat.last()]) == ["I can't."]
+    model.reply(says("Because."))
+    await chat.turn(generate, question("Why?"))
+    assert model.history()[-2:] == ["assistant: I can't.", "user: Why?"]
+
+
+@pytest.mark.parametrize("recipe", ["with_langgraph.py", "with_pydantic_ai.py"])
+async def test_a_refusal_without_text_is_an_error(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    model.reply(refuses(""))
+    await chat.turn(generate, question("Help"))
+    assert chat.rows()[-1]["error"] == "The model refused to answer."
+
+
+async def test_an_emoji_may_be_split_between_chunks(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    model.reply(says("a\ud83d\ude00b"))
+    await chat.turn(generate, question("Smile"))
+    assert (chat.errors, texts([chat.last()])) == ([], ["a\U0001f600b"])
 
 
 async def test_the_model_gets_files(chat: Chat, generate: Generate, model: ModelAPI) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from kalamdb.ai._generator import Call
 from kalamdb.ai._reducer import Chunk, Message, Part, is_call, tool_name
-from kalamdb.ai._resume import Resumption, original, result_text, steps
+from kalamdb.ai._resume import REFUSED, Resumption, original, result_text, steps
 
 _KEY = "langchain"  # in providerMetadata
 # The names under which providers report the end of a response, in its metadata.
@@ -127,8 +127,17 @@ class _Translator:
         texts = [block for block in blocks if block["type"] in ("text", "reasoning")]
         if not self._streamed:
             yield from self._deltas([{**block, "index": i} for i, block in enumerate(texts)])
+        # A refusal has no id, and OpenAI accepts reasoning only before an item that has one.
+        refusal = "".join(b.get("refusal") or "" for b in blocks if b["type"] == "refusal")
+        if refusal:
+            texts = []
+            yield from self._deltas([{"type": "text", "text": refusal, "index": "refusal"}])
         if not self._streamed:
             yield {"type": "start-step"}
+        has_response = message.tool_calls or refusal or message.text
+        reason = message.response_metadata.get("normalized_finish_reason")
+        if reason in ("refusal", "content_filter") and not has_response:
+            yield REFUSED
 
         def metadata(block: Part) -> Part:
             rest = {k: v for k, v in block.items() if k not in (block["type"], "index", "args")}

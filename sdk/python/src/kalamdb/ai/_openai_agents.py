@@ -33,6 +33,7 @@ async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGener
     `options` are more arguments for `Runner.run_streamed`, such as `context` and `run_config`.
     """
     from agents import Runner
+    from agents.exceptions import ModelRefusalError
 
     if options.get("session") is not None:
         raise ValueError("the chat's table is the history; run the agent without a session")
@@ -54,6 +55,8 @@ async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGener
                 elif event.type == "run_item_stream_event":
                     for chunk in _result(event.item):
                         yield chunk
+        except ModelRefusalError:
+            pass  # its text has been streamed, and is the answer
         except BaseException:
             run.cancel()  # closing the events would wait for the run
             raise

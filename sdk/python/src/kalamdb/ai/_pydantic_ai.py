@@ -1,13 +1,13 @@
 """Runs a Pydantic AI agent for a turn, with its own adapter for the AI SDK."""
 
 import json
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from contextlib import aclosing
 from typing import Any
 
 from kalamdb.ai._generator import Call
 from kalamdb.ai._reducer import Chunk
-from kalamdb.ai._resume import Resumption
+from kalamdb.ai._resume import REFUSED, Resumption
 
 
 async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenerator[Chunk, None]:
@@ -15,6 +15,7 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
 
     `options` are more arguments for `VercelAIAdapter.run_stream_native`, such as `deps`.
     """
+    from pydantic_ai.exceptions import ContentFilterError
     from pydantic_ai.ui.vercel_ai import VercelAIAdapter
 
     turn = Resumption(call.messages)
@@ -41,7 +42,14 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
         async for encodable in chunks:
             if encodable.type in ("start", "done"):
                 continue
-            chunk = json.loads(encodable.encode(adapter.sdk_version))
+            if encodable.type in ("text-delta", "reasoning-delta"):
+                # Pydantic can't write half of a surrogate pair as JSON.
+                chunk = encodable.model_dump(by_alias=True, exclude_none=True)
+            else:
+                chunk = json.loads(encodable.encode(adapter.sdk_version))
+            if chunk["type"] == "finish" and isinstance(failure, ContentFilterError):
+                for refusal in _refusal(failure.body):
+                    yield refusal
             if chunk["type"] == "error" and failure:
                 raise failure  # the chunk has the exception's text, which may contain secrets
             if failure and chunk["type"].startswith("tool-"):
@@ -58,3 +66,17 @@ async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenera
 def _check_complete(response: Any) -> None:
     if response.state == "incomplete" and response.finish_reason is None:
         raise RuntimeError("the model's stream ended before its response was complete")
+
+
+def _refusal(body: str | None) -> Iterator[Chunk]:
+    """Yield the chunks for a ContentFilterError, whose body has the model's response."""
+    try:
+        text = json.loads(body or "")[0]["provider_details"]["refusal"]
+    except (ValueError, LookupError, TypeError):
+        text = None
+    if not text or not isinstance(text, str):
+        yield REFUSED
+        return
+    yield {"type": "text-start", "id": "refusal"}
+    yield {"type": "text-delta", "id": "refusal", "delta": text}
+    yield {"type": "text-end", "id": "refusal"}

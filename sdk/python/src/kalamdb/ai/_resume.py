@@ -7,6 +7,9 @@ from kalamdb.ai._json import decode, encode
 from kalamdb.ai._reducer import Chunk, Message, Part, Reducer, is_call
 from kalamdb.ai._state import close_call
 
+REFUSED: Chunk = {"type": "error", "errorText": "The model refused to answer."}
+"""Ends an answer whose refusal has no text."""
+
 
 class Resumption:
     """The history of a turn, in which only the approved calls lack a result.
