@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { transform } from "esbuild";
 import { chromium } from "playwright-core";
-import { chatServer, example, scriptedModel } from "./ai.mjs";
+import { chatServer, example, payments, scriptedModel } from "./ai.mjs";
 import { noBrowser } from "./browser.mjs";
 import { Consumer } from "./consumer.mjs";
 import { patience, tokenOf, until } from "./server.mjs";
@@ -43,9 +43,11 @@ test("the example of the AI SDK", async (t) => {
   const { model, nextCall } = scriptedModel();
   const [account] = await server.rows("CREATE USER 'chat' WITH API KEY ROLE service");
   const load = (name) => import(pathToFileURL(join(consumer.dir, name)));
-  consumer.write("config.js", "export let KALAM_KEY, model; export const configure = (...args) => ([KALAM_KEY, model] = args);");
-  (await load("config.js")).configure(account.api_key, model);
-  consumer.write("route.js", (await transform(consumer.read("route.ts"), { loader: "ts" })).code);
+  consumer.write("config.js", "export let KALAM_KEY, model, tools; export const configure = (...args) => ([KALAM_KEY, model, tools] = args);");
+  const { runs, settings } = payments();
+  (await load("config.js")).configure(account.api_key, model, settings.tools);
+  const withTools = consumer.read("route.ts").replace("KALAM_KEY, model", "$&, tools").replace("streamText({", "$& tools,");
+  consumer.write("route.js", (await transform(withTools, { loader: "ts" })).code);
   route = await load("route.js");
 
   await t.test("refuses a request without a login", async () => {
@@ -54,7 +56,7 @@ test("the example of the AI SDK", async (t) => {
     }
   });
 
-  await t.test("survives a closed tab, and is stopped in another one", { skip: noBrowser }, async (t) => {
+  await t.test("survives a closed tab, stops, asks for approvals and shows errors", { skip: noBrowser }, async (t) => {
     consumer.write("app.tsx", `import { StrictMode } from "react";
       import { createRoot } from "react-dom/client";
       import { Chat } from "./chat.js";
@@ -93,5 +95,23 @@ test("the example of the AI SDK", async (t) => {
     assert.deepEqual((await server.rows(list, "alice")).map((row) => row.chat_id), ["holiday"]);
     await server.sql(remove, "alice");
     await shows(second, "");
+
+    for (const [decision, result] of [["Deny", "execution-denied"], ["Approve", "text"]]) {
+      await second.fill("input", "Pay");
+      await second.click("text=Send");
+      (await nextCall()).callTool("pay", decision);
+      await second.getByText('Run pay with {"city":"Oslo"}?').getByRole("button", { name: decision }).click();
+      if (decision === "Approve") (await until(() => runs[0], "a running tool")).finish();
+      const next = await nextCall();
+      assert.equal(next.prompt.at(-1).content[0].output.type, result);
+      next.finish(`After ${decision}`);
+      await second.getByText(`After ${decision}`).waitFor();
+      await second.waitForSelector("text=Stop", { state: "detached" });
+    }
+    assert.deepEqual(runs.map((run) => run.toolCallId), ["Approve"]);
+
+    await server.sql("DROP TABLE ai.messages");
+    assert.match(await second.getByRole("alert").textContent(), /table was dropped/);
+    assert.deepEqual(errors, []);
   });
 });
