@@ -54,9 +54,9 @@ function stepsOf(message: UIMessage): Part[][] {
   return steps;
 }
 
-/** Reports whether a part is something that reasoning can lead to. */
+/** Reports whether a part is something that reasoning can lead to. Python's recipe stores a hosted call as data. */
 function isResponse(part: Part): boolean {
-  return part.type === "text" ? part.text !== "" : part.type === "file" || part.type.startsWith("data-") || isToolUIPart(part);
+  return part.type === "text" ? part.text !== "" : ["file", "data-openai-call"].includes(part.type) || isToolUIPart(part);
 }
 
 function metadataKey(part: Part): string {

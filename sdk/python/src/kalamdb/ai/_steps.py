@@ -72,7 +72,7 @@ def _is_response(part: Part) -> bool:
     """Report whether a part is something that reasoning can lead to."""
     if part["type"] == "text":
         return bool(part["text"])
-    return part["type"] == "file" or part["type"].startswith("data-") or is_call(part)
+    return part["type"] in ("file", "data-openai-call") or is_call(part)  # see _openai_agents.py
 
 
 def _metadata_key(part: Part) -> str:
