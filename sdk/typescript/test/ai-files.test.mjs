@@ -220,6 +220,20 @@ test("the files of an AI SDK chat", async (t) => {
     assert.deepEqual([fileParts(history), await a.fileCount(), await a.inlineCount(), a.errors], [[photo("shared")], 1, 0, []]);
   });
 
+  await t.test("survive a deletion that runs together with their message's transaction", async (t) => {
+    let rival;
+    const a = filesApp(t, server, { routeClient: { async fetch(url, init) {
+      const startRival = typeof init.body === "string" && init.body.includes("AS twice") ? rival : undefined;
+      if (startRival) rival = undefined;
+      return (await Promise.all([startRival?.(), fetch(url, init)]))[1];
+    } } });
+    for (let i = 0; i < 20; i++) {
+      rival = () => a.db.query("DELETE FROM ai.user_files WHERE NOT EXISTS (SELECT 1 FROM ai.messages m WHERE LOCATE(user_files.name, m.message) > 0)");
+      assert.deepEqual(notes(await a.send(a.device({ id: `c${i}` }), { files: [photo(`p${i}`)] })), []);
+    }
+    assert.equal(await a.fileCount(), 20);
+  });
+
   await t.test("leave a chat that has outgrown a result, which then goes on", async (t) => {
     const server = await chatServer(t, { KALAMDB_LIMITS_RESULT_SIZE: "6MiB" });
     const a = filesApp(t, server, { options: { maxFileBytes: 1_000_000 } });

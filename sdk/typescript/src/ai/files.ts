@@ -97,12 +97,15 @@ export class ChatFiles {
   }
 
   /**
-   * Returns statements that fail with DUPLICATE_KEY if one of this request's uploads is gone. Until
+   * Returns statements that fail a transaction if one of this request's uploads is gone. Until
    * its reference is stored, a file is deleted together with any other message that has the same content.
    */
   failIfUploadsDeleted(): Statement[] {
     const paths = this.uploadedHashes().map((hash) => this.folder + hash);
     return paths.length === 0 ? [] : [{
+      // This makes the commit fail after a deletion that the transaction's snapshot lacks.
+      sql: `SELECT id FROM ${this.filesTable} WHERE path IN ($1) FOR UPDATE`, params: [paths],
+    }, {
       sql: `INSERT INTO ${this.table.name} (chat_id, id, position) SELECT $1, '', 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice ` +
         `WHERE (SELECT COUNT(*) FROM ${this.filesTable} WHERE path IN ($2)) < $3`,
       params: [this.table.chatId, paths, paths.length],

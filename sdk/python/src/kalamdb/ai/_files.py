@@ -80,7 +80,7 @@ class ChatFiles:
         return map_parts(message, is_file, self._store)
 
     def fail_if_uploads_deleted(self) -> list[Statement]:
-        """Return statements that fail with DUPLICATE_KEY if one of this request's uploads is gone.
+        """Return statements that fail a transaction if one of this request's uploads is gone.
 
         Until its reference is stored, a file is deleted together with any other message that has
         the same content.
@@ -92,7 +92,9 @@ class ChatFiles:
             "SELECT $1, '', 0 FROM (SELECT 1 UNION ALL SELECT 2) AS twice "
             f"WHERE (SELECT COUNT(*) FROM {self._files_table} WHERE path IN ($2)) < $3"
         )
-        return [(sql, [self._table.chat_id, paths, len(paths)])]
+        # This makes the commit fail after a deletion that the transaction's snapshot lacks.
+        lock = f"SELECT id FROM {self._files_table} WHERE path IN ($1) FOR UPDATE"
+        return [(lock, [paths]), (sql, [self._table.chat_id, paths, len(paths)])]
 
     def restore_uploads(self) -> None:
         """Repeat those of this request's uploads that have been deleted."""
