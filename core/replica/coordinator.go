@@ -120,8 +120,8 @@ func (c *Coordinator) commit(
 	}
 	d, err := c.decide(finish, command.Decide{Tx: tx, Commit: true, Parts: parts})
 	// The decision may have been recorded, so hide the Elsewhere error, on which the caller would
-	// run the transaction again on another node.
-	if IsElsewhere(err) {
+	// run the transaction again on another node. A timeout would suggest a rollback.
+	if IsElsewhere(err) || fault.Is(err, fault.StatementTimeout) {
 		err = fault.New(fault.NoQuorum, "%v", err)
 	}
 	if err != nil {
