@@ -116,7 +116,7 @@ func TestSchedule_roundReachesGroupsThatAreDatedAhead(t *testing.T) {
 	s.runWhere("owner_id = 'team' AND status = 'completed'")
 }
 
-const runStates = "SELECT status FROM system.flow_runs"
+const statesOfRuns = "SELECT status FROM system.flow_runs"
 
 func TestWait_begunWhileTheClockWasAhead(t *testing.T) {
 	t.Parallel()
@@ -127,13 +127,13 @@ func TestWait_begunWhileTheClockWasAhead(t *testing.T) {
 			s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (WAIT '1h')")
 			s.pass(40 * oneDay)
 			s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
-			s.eventually(root, runStates, "waiting")
+			s.eventually(root, statesOfRuns, "waiting")
 			if s.pass(-40 * oneDay); restart {
 				s.restart()
 			}
 			s.eventually(root, "SELECT status, MONTH(next_at), HOUR(next_at) FROM system.flow_runs", "waiting|7|13")
 			s.pass(time.Hour)
-			s.eventually(root, runStates, "completed")
+			s.eventually(root, statesOfRuns, "completed")
 		})
 	}
 }
@@ -156,13 +156,13 @@ func TestWaitUntil_checkedWhileTheClockWasAhead(t *testing.T) {
 	s := openShop(t, flows.Options{})
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (WAIT UNTIL SELECT id FROM shop.sums)")
 	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
-	s.eventually(root, runStates, "waiting")
+	s.eventually(root, statesOfRuns, "waiting")
 	s.pass(40 * oneDay)
 	s.run(user("bob"), "INSERT INTO shop.orders (id) VALUES (1)")
-	s.eventually(root, runStates, "waiting waiting")
+	s.eventually(root, statesOfRuns, "waiting waiting")
 	s.pass(-40 * oneDay)
 	s.run(root, "INSERT INTO shop.sums VALUES (1, 1)")
-	s.eventually(root, runStates, "completed completed")
+	s.eventually(root, statesOfRuns, "completed completed")
 }
 
 func TestCall_retryAfterWhileTheClockWasAhead(t *testing.T) {
@@ -183,7 +183,7 @@ func TestCall_retryAfterWhileTheClockWasAhead(t *testing.T) {
 			if a.pass(-8 * time.Hour); delay == "3600" {
 				a.restart()
 			}
-			a.eventually(root, runStates, "completed")
+			a.eventually(root, statesOfRuns, "completed")
 		})
 	}
 }

@@ -121,7 +121,7 @@ func (t *timed) lastDue(now time.Time) time.Time {
 	return at
 }
 
-// plan finds when a flow is due that is new to this node or has changed, or after the clock was set.
+// plan finds when a flow is due that is new to this node or has changed, or after a clock's step.
 func (s *Service) plan(ctx context.Context, t *timed, f *Flow, now time.Time) (err error) {
 	if t.times, err = f.times(); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (t *timed) continueFrom(f *Flow, last *flowrun.LastTime, now time.Time) {
 }
 
 // startOver returns the record of a schedule that has reached a time far in the future. It is
-// stored, so that all nodes agree, and so that the wrong times don't count again once they are near.
+// stored, so that all nodes agree, and so that the wrong times don't count again once near.
 func startOver(f *Flow, last flowrun.LastTime, reached, now time.Time) flowrun.LastTime {
 	if futuretime.IsFarAhead(f.Scheduled, now) {
 		last.IgnoredStart = f.Scheduled

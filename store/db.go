@@ -289,6 +289,9 @@ func (d *DB) sync(wanted bool) error {
 func (d *DB) fail(err error) error {
 	f := fault.Wrap(fault.StorageUnavailable, err,
 		"the store rejects all writes after a failed write; try again after the server's restart")
+	if f.Code == fault.Internal { // the code of the engine's error
+		f.Code = fault.StorageUnavailable
+	}
 	if d.failed.CompareAndSwap(nil, f) && d.opts.Failed != nil {
 		d.opts.Failed(err)
 	}

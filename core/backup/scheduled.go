@@ -63,8 +63,8 @@ func (b *Backups) scheduled() ([]*record, error) {
 	return slices.DeleteFunc(all, func(r *record) bool { return !r.Scheduled }), err
 }
 
-// lastAsked returns when the newest scheduled backup was begun, or when this process was. It ignores
-// backups that a wrong clock has dated far in the future.
+// lastAsked returns when the newest scheduled backup was begun, or when this process was. It
+// ignores backups that a wrong clock has dated far in the future.
 func (b *Backups) lastAsked(context.Context) (time.Time, error) {
 	all, err := b.scheduled()
 	for _, r := range slices.Backward(all) {
@@ -129,8 +129,8 @@ func (b *Backups) dropOld(ctx context.Context, all []*record) error {
 	return nil
 }
 
-// lastKept is the number of good scheduled backups that age alone never removes. After a step of the
-// clock or a long downtime, all backups seem old at once.
+// lastKept is the number of good scheduled backups that age alone never removes. After a step of
+// the clock or a long downtime, all backups seem old at once.
 const lastKept = 7
 
 // minKept returns lastKept, or the smaller number of earlier backups that the configured schedule

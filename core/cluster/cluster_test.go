@@ -305,7 +305,8 @@ func TestMember_RefusesWhoDoesNotBelong(t *testing.T) {
 	}{
 		{"another number of shards", func(_ *street, c *cluster.Setup) { c.Shards = 5 },
 			fault.InvalidParameter, "storage.shards"},
-		{"a clock that is off", func(_ *street, c *cluster.Setup) {
+		{"a new node's clock that is off", func(s *street, c *cluster.Setup) { // members vote; see core/member
+			c.Node, c.Dir, c.Directory = 3, s.dirs[3], s.setup(3).Directory
 			c.Now = func() time.Time { return time.Now().Add(-time.Minute) }
 		}, fault.InvalidParameter, "differs by 1m0s"},
 		{"an old release", func(_ *street, c *cluster.Setup) { c.Commands = 11 },
@@ -331,7 +332,7 @@ func TestMember_RefusesWhoDoesNotBelong(t *testing.T) {
 			}
 			setup := s.setup(2)
 			tt.change(s, &setup)
-			delete(s.members, 2)
+			delete(s.members, setup.Node)
 			m, err := cluster.NewMember(setup)
 			if err == nil {
 				err = s.meet(m)

@@ -71,8 +71,8 @@ func (s *Self) decideTime(ctx context.Context) error {
 		return nil
 	}
 	if !s.Guard.HasDecided() {
-		if _, err := s.startupWatch().look(ctx); err != nil {
-			return err
+		if _, err := s.startupWatch().look(ctx); err != nil { // a new cluster has stored no members
+			s.Logger.Debug("could not compare the clock with the other nodes'", "error", err)
 		}
 	}
 	return s.Guard.EndStart()

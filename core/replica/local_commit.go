@@ -134,18 +134,10 @@ func (l *Local) send(f *inflightBatch) {
 		l.lastBatch = f.pending
 		return
 	}
-	f.err = commitFailure(f.err)
+	f.err = fault.Wrap(fault.Internal, f.err, "commit a batch")
 	if again := l.machine.Reload(f.view); again != nil {
 		l.opts.Logger.Error("reload shards after a failed commit", "error", again)
 	}
-}
-
-// commitFailure hides the code of err from clients, unless it says that the store has failed.
-func commitFailure(err error) error {
-	if fault.Is(err, fault.StorageUnavailable) {
-		return err
-	}
-	return fault.Wrap(fault.Internal, err, "commit a batch")
 }
 
 func (l *Local) startCommit(f *inflightBatch) (err error) {
@@ -184,7 +176,7 @@ func (l *Local) finish(f *inflightBatch) {
 	err := f.err
 	if err == nil {
 		if err = f.pending.Wait(); err != nil {
-			err = commitFailure(err)
+			err = fault.Wrap(fault.Internal, err, "commit a batch")
 		}
 		if !f.began.IsZero() {
 			l.stats.synced.Observe(time.Since(f.began))

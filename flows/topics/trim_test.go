@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
@@ -64,6 +65,7 @@ func TestTrim_oldMessages(t *testing.T) {
 	b.want("CONSUME FROM chat.news GROUP 'w' LIMIT 1", "0", "key")
 	n := b.node(func(h *engine.Host) {
 		h.Now = func() time.Time { return time.Now().Add(8 * 24 * time.Hour) }
+		h.Tables = &system.Tables{DB: h.DB, Log: h.Log, Clock: h.Clock} // the engine's guard knows the real time
 	})
 	b.must(n.Trim(t.Context()))
 	b.want("CONSUME FROM chat.news", "", "key")

@@ -2,8 +2,8 @@
 // don't stall work after the clock is corrected.
 //
 // It can't tell which reading was wrong: the stored one, or the present one. So callers must do
-// nothing irreversible, such as ending a wait early, that would be wrong if the clock is now behind.
-// It has no state and no goroutines.
+// nothing irreversible, such as ending a wait early, that would be wrong if the clock is now
+// behind. It has no state and no goroutines.
 package futuretime
 
 import "time"

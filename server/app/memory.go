@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/config"
 )
 
-// heapShare is the part of the memory, or of a cap on it, that Go's heap aims at. The rest is for the program's own
-// pages, and for bursts.
+// heapShare is the part of the memory, or of a cap on it, that Go's heap aims at. The rest is
+// for the program's own pages, and for bursts.
 const heapShare = 0.8
 
 // assumedMemory is used where the size of the machine's memory is unknown.
@@ -53,7 +53,7 @@ func planMemory(c *config.Config, o *engine.Options, log *slog.Logger) {
 }
 
 // heapTarget returns the size that the heap should stay below, given the machine's memory and the
-// process's limit. Each is 0 if it is unknown. Without a target, garbage could fill a small machine.
+// process's limit. Each is 0 if it is unknown. Without a target, garbage could fill the machine.
 func heapTarget(machine, limit int64) int64 {
 	return int64(float64(smallestLimit(machine, limit)) * heapShare)
 }

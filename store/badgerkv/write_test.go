@@ -158,7 +158,7 @@ func TestSharedPrefix(t *testing.T) {
 }
 
 func TestOptions_Sync(t *testing.T) {
-	if !(Options{}).withDefaults().badger(t.TempDir()).SyncWrites {
+	if !(Options{}).withDefaults().badger(t.TempDir(), nil).SyncWrites {
 		t.Fatal("badger would not sync")
 	}
 }
