@@ -35,6 +35,9 @@ func (t *stream) waitStart(r *run) time.Time {
 	defer t.mu.Unlock()
 	now := t.Now()
 	if !futuretime.IsAhead(r.Since, now) {
+		if !r.Restarted.IsZero() {
+			r.Restarted, r.unchanged = time.Time{}, false
+		}
 		return r.Since
 	}
 	if r.Restarted.IsZero() || futuretime.IsAhead(r.Restarted, now) {

@@ -100,9 +100,12 @@ func (mine *Greeting) fits(theirs *Greeting) error {
 func (g *Greeting) binds(other *Greeting) bool { return g.Cluster != "" || other.Cluster == "" }
 
 func clocksDiffer(theirs, mine ident.NodeID, by, limit time.Duration) error {
+	if by = by.Abs().Round(time.Millisecond); by > 10*time.Second {
+		by = by.Round(time.Second)
+	}
 	return fault.New(fault.InvalidParameter, "the clock of node %d differs by %s from that "+
 		"of node %d, and cluster.max_clock_offset is %s; synchronize the clocks, for example "+
-		"with NTP", theirs, by.Abs().Round(time.Millisecond), mine, limit)
+		"with NTP", theirs, by, mine, limit)
 }
 
 func inUse(node ident.NodeID) error {
