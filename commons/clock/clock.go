@@ -18,7 +18,8 @@ type Clock struct {
 	mu    sync.Mutex
 	last  Seq
 	from  time.Time           // that the clock showed at since, when it ran ahead of the wall clock
-	since time.Time           // by the wall clock
+	since time.Time           // by pace
+	pace  func() time.Time    // see PaceBy
 	ahead func(time.Duration) // see OnAhead
 }
 
@@ -45,6 +46,10 @@ func (c *Clock) OnAhead(f func(time.Duration)) {
 	c.ahead = f
 }
 
+// PaceBy sets the clock that measures how much time passes while the Clock is ahead. By default it
+// is the wall clock, whose steps count unless it has a monotonic reading. Call it before any use.
+func (c *Clock) PaceBy(monotonic func() time.Time) { c.pace = monotonic }
+
 // Now returns the next sequence number: the first number of the current millisecond, or
 // the last number plus one if that is greater. If the wall clock stalls or jumps back,
 // the counter keeps increasing and overflows into the milliseconds. The Clock stops at
@@ -68,7 +73,7 @@ func (c *Clock) read(give bool) (at time.Time, next Seq) {
 	told, ahead := c.ahead, time.Duration(0)
 	at = c.paced(wall)
 	if last := c.last.Time(); last.Sub(at) > stands {
-		at, c.from, c.since, ahead = last, last, wall, last.Sub(wall)
+		at, c.from, c.since, ahead = last, last, c.readPace(wall), last.Sub(wall)
 	}
 	if give {
 		next = SeqAt(at)
@@ -91,11 +96,18 @@ func (c *Clock) paced(wall time.Time) time.Time {
 	if c.since.IsZero() {
 		return wall
 	}
-	passed := wall.Sub(c.since) // by the monotonic clock, which nobody sets
+	passed := c.readPace(wall).Sub(c.since) // by the monotonic clock, which nobody sets
 	if at := c.from.Add(passed - passed/slower); at.After(wall) {
 		return at
 	}
 	return wall
+}
+
+func (c *Clock) readPace(wall time.Time) time.Time {
+	if c.pace == nil {
+		return wall
+	}
+	return c.pace()
 }
 
 // Observe records a number that was issued by another node or read from a log, so that

@@ -49,6 +49,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	if e.clock, err = replica.NewClock(e.db, e.opts.Now); err != nil {
 		return err
 	}
+	e.clock.PaceBy(e.guard.Monotonic)
 	o := e.opts.Live
 	e.source = &reading.Live{DB: e.db, Machine: e.machine, Logger: e.opts.Logger}
 	o.Source, o.Cold, o.Now, o.Node = e.source, liveCold{e.source}, e.clock.Time, e.self.Node

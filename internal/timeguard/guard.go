@@ -103,7 +103,13 @@ func (g *Guard) Wall() time.Time {
 	return wall
 }
 
-// Now returns the trusted time.
+// Monotonic returns a time that never steps, for clock.Clock.PaceBy. It is only good for intervals.
+func (g *Guard) Monotonic() time.Time {
+	_, running := g.opts.Read()
+	return time.Unix(0, 0).Add(running)
+}
+
+// Now returns the trusted time. It may lack a monotonic reading.
 func (g *Guard) Now() time.Time {
 	s := g.current.Load()
 	wall, running := g.opts.Read()

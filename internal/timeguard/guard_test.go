@@ -85,6 +85,15 @@ func TestGuard_followsTheCorrectionOfANewDatabase(t *testing.T) {
 	m.wantNear("Now", m.Now(), -8*time.Hour)
 }
 
+func TestGuard_returnOfTheClockLeavesCommitTimesAlone(t *testing.T) {
+	m := newMachine(t, timeguard.Options{})
+	m.commits.Now()
+	m.offset = -40 * day
+	m.commits.Now()
+	m.offset = 0
+	m.wantNear("the commit time", m.commits.Now().Time(), 0)
+}
+
 func TestGuard_forgetsAStepThatNothingWasCommittedBy(t *testing.T) {
 	m := newMachine(t, timeguard.Options{})
 	m.offset = 40 * day

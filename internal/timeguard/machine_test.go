@@ -41,6 +41,7 @@ func (m *machine) start(floor clock.Seq) {
 		m.t.Fatal(err)
 	}
 	m.commits = clock.New(m.Now, floor)
+	m.commits.PaceBy(m.Monotonic)
 	if !m.opts.InCluster {
 		m.TrackCommits(m.commitTime)
 	}
