@@ -148,7 +148,7 @@ test("the assistant's schema", async (t) => {
   await asGuest("the window counts a text file by its size", async (guest) => {
     const sizes = [];
     for (let i = 0; i < 4; i++) {
-      const { id } = await guest.db.files.put(`${i}.txt`, new Blob(["x".repeat(100_000)], { type: "text/plain" }));
+      const { id } = await guest.db.files.put(`${i}.txt`, new Blob(["x".repeat(100_000)], { type: i % 2 ? "text/plain" : "application/json" }));
       await guest.db.call("app.send", ["Read this", 1, id, null]);
       const call = await provider.nextCall();
       call.finish("Read.");
