@@ -106,6 +106,10 @@ class _Handler(BaseHTTPRequestHandler):
             if item.get("cut"):  # the stream ends cleanly, but too early
                 return
             yield {"type": "response.output_item.done", "output_index": index, "item": item}
+            if reason := item.get("incomplete"):
+                response |= {"status": "incomplete", "incomplete_details": {"reason": reason}}
+                yield {"type": "response.incomplete", "response": {**response, "output": items}}
+                return
         yield {
             "type": "response.completed",
             "response": {**response, "status": "completed", "output": items},

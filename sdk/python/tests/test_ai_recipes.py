@@ -299,6 +299,20 @@ async def test_a_cut_stream_fails_and_replaces_nothing(
     assert texts(chat.history) == ["Tell", "Once", "Go on"]
 
 
+async def test_a_filtered_cut_or_blank_regenerate_replaces_nothing(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    model.reply(says("Once"))
+    await chat.turn(generate, question("Tell"))
+    early = [{**says("Th"), "incomplete": r} for r in ("content_filter", "max_output_tokens")]
+    for item in (*early, refuses("No."), says("\n\n")):
+        model.reply(item)
+        await chat.turn(generate, question("Tell"), trigger="regenerate-message")
+    chat.errors.clear()  # the OpenAI Agents SDK raises for an incomplete response
+    await chat.turn([], question("Go on"))
+    assert texts(chat.history) == ["Tell", "Once", "Go on"]
+
+
 async def test_a_graph_of_ones_own(chat: Chat) -> None:
     paid = []
 

@@ -297,3 +297,16 @@ async def test_a_chat_goes_on_after_a_large_answer(
             await regenerate(chat, [])
             await regenerate(chat, say("new"))
             assert texts(chat.messages()) == ["q", "new"]
+
+
+async def test_an_answer_cut_by_length_replaces_only_an_incomplete_one(chat: Chat) -> None:
+    cut: Chunk = {"type": "finish", "finishReason": "length"}
+    await chat.turn([*OLD, cut], question("q"))
+    await regenerate(chat, [*say("Th"), {**cut, "finishReason": "content-filter"}])
+    assert "content filter" in chat.rows()[-1]["error"]
+    await regenerate(chat, [*OLD, cut])
+    assert [row["status"] for row in chat.rows()] == ["done", "done"]
+    await regenerate(chat, OLD)
+    await regenerate(chat, [*say("Th"), cut])
+    assert "output limit" in chat.rows()[-1]["error"]
+    await assert_kept(chat)

@@ -102,6 +102,28 @@ test("a regenerate in an AI SDK chat", async (t) => {
     }
   });
 
+  await t.test("keeps the old answer if the new one is filtered, cut by length or white space", async (t) => {
+    const a = await answered(t);
+    for (const [text, finishReason, error] of [["Th", "content-filter", /filter/], ["Th", "length", /limit/], ["\n\n", "stop", /null/]]) {
+      await a.turn(regenerate(), [...say(text), { ...finish, finishReason }]);
+      assert.match(String((await a.rows()).at(-1).error), error);
+    }
+    await assertKept(a);
+  });
+
+  await t.test("replaces an incomplete last answer with one that is cut by length", async (t) => {
+    const cut = { ...finish, finishReason: "length" };
+    for (const last of [cut, failure]) {
+      const a = chunksApp(t, server);
+      await a.turn(request(question("q")), [...oldAnswer.slice(0, -1), last]);
+      await a.turn(regenerate(), [failure]);
+      await a.turn(regenerate(), [{ type: "start", messageId: "new" }, ...say("new"), cut]);
+      await a.turn(request(question("more")), [...say("next"), cut]);
+      await a.turn(regenerate("new"), [...say("newer"), cut]);
+      assert.deepEqual(await a.device().stored(), ["q", "new", "more", "next"]);
+    }
+  });
+
   await t.test("keeps the old answer after a throw", async (t) => {
     const a = await answered(t);
     await a.turn(regenerate(), () => assert.fail("no key"));

@@ -7,7 +7,7 @@ import { ChatFiles } from "./files.js";
 import { modelHistory } from "./history.js";
 import { messageOf, parseChunks } from "./messages.js";
 import { parseRequest, Refusal } from "./plan.js";
-import { concludeAttempt } from "./regenerate.js";
+import { concludeAttempt, hasContent } from "./regenerate.js";
 import type { AnswerStatus, FinalStatus } from "./state.js";
 import { ChatTable, type TableOptions } from "./table.js";
 import { beginTurn, type Turn } from "./turn.js";
@@ -23,6 +23,8 @@ const maxBatch = 1 << 17;
 const heartbeatsPerTimeout = 6;
 /** How long the response waits for the answer's id. A transport of release 0.3 reads the id only once. */
 const messageIdWaitMs = 500;
+const filteredText = "The provider's content filter ended the answer.";
+const tooLongText = "The model reached its output limit before the end of the answer.";
 
 /** Calls the model with the chat's stored history. Pass `abortSignal` on, so that a stop ends the call. */
 export type Generate<M extends UIMessage = UIMessage> = (call: { messages: M[]; abortSignal: AbortSignal }) =>
@@ -97,7 +99,7 @@ function checkLimit(name: string, value: number, min: number): void {
 }
 
 const hasCall = (lines: string): boolean => lines.includes('"toolCallId"');
-const hasText = (lines: string): boolean => lines.split("\n").some((line) => line.includes('"type":"text-delta"') && /"delta":"[^"]/.test(line));
+const hasText = (lines: string): boolean => parseChunks(lines).some((chunk) => chunk.type === "text-delta" && hasContent(chunk.delta));
 
 /** Starts the stream of an answer. */
 type OpenStream = (abortSignal: AbortSignal) => Promise<ReadableStream<UIMessageChunk>>;
@@ -191,12 +193,14 @@ class AnswerWriter {
   }
 
   /**
-   * Throws if the provider has not finished the answer. The reason "other" stands both for a cut
+   * Fails an answer that the provider has not finished. The reason "other" stands both for a cut
    * stream and for a provider that never gives a reason. So it fails an answer only if a part was
    * cut too, or if the answer would replace another.
    */
   private checkFinished(): void {
     const reason = this.finishReason;
+    if (this.turn.isAttempt && reason === "content-filter") this.end("error", filteredText);
+    if (this.turn.isAttempt && reason === "length" && !this.turn.replacesIncomplete) this.end("error", tooLongText);
     const isUnconfirmed = reason === "other" || reason === "unknown";
     if (reason === "error" || (isUnconfirmed && (this.openParts > 0 || this.turn.isAttempt))) {
       throw new Error(`the model's stream ended with the finish reason "${reason}", so the answer may be cut; ` +

@@ -33,10 +33,21 @@ export function isSilent(row: LastRow): boolean {
   return row.status === "streaming" && row.idle_seconds * 1000 > (row.timeout_ms ?? 0);
 }
 
+/** Reports whether a text has more than white space. */
+export function hasContent(text: string): boolean {
+  return /\P{White_Space}/u.test(text);
+}
+
+/** Reports whether the rows are a single answer that is not complete. An attempt that is cut by length may replace only that. */
+export function isIncompleteAnswer([row, ...later]: MessageRow[]): boolean {
+  return later.length === 0 && Boolean(row?.base) &&
+    (row!.status !== "done" || /^(?=.*"type":"finish").*"finishReason":"length"/m.test(row!.chunks));
+}
+
 /** Reports whether a message has text, a file or a tool call. Data is an answer only if no model has begun one. */
 function hasOutput({ parts }: UIMessage): boolean {
   const isOnlyData = parts.length > 0 && parts.every((part) => part.type.startsWith("data-"));
-  return isOnlyData || parts.some((part) => part.type === "text" ? part.text !== "" : part.type === "file" || isToolUIPart(part));
+  return isOnlyData || parts.some((part) => part.type === "text" ? hasContent(part.text) : part.type === "file" || isToolUIPart(part));
 }
 
 async function hasFailed(attempt: MessageRow): Promise<boolean> {

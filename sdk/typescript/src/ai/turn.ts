@@ -9,7 +9,9 @@ import { windowStart } from "./history.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
 import { withoutRefusedFiles } from "./refused-files.js";
-import { adoptedAttempt, deleteAside, endsWithAttempt, isSilent, restoreAside, setAside, unwrapped, visibleRows } from "./regenerate.js";
+import {
+  adoptedAttempt, deleteAside, endsWithAttempt, isIncompleteAnswer, isSilent, restoreAside, setAside, unwrapped, visibleRows,
+} from "./regenerate.js";
 import { closeCalls, notRunText, withToolResults } from "./state.js";
 import { markInterruptedStep } from "./steps.js";
 import { StoredChat } from "./stored-chat.js";
@@ -48,6 +50,8 @@ export interface Turn {
   removedFiles: string[];
   /** Whether a regenerate has set messages aside for this answer. */
   isAttempt: boolean;
+  /** Whether those messages are only an answer that is not complete. */
+  replacesIncomplete: boolean;
 }
 
 /** Stores a request's messages and an empty answer in one transaction, after stopping any running answer. */
@@ -182,7 +186,8 @@ async function tryTurn(
   const removedFiles = hashesIn([...removed, ...await Promise.all(hidden.map((row) => messageOf(row)))]);
   const isAttempt = !plan.base && added.length === 0 && !removed.every(isEmptyAnswer);
   const { firstChunks = [] } = plan;
-  const turn = { rowId: newID(), position: top + added.length + 1, base, firstChunks, messages, user, removedFiles, isAttempt };
+  const turn = { rowId: newID(), position: top + added.length + 1, base, firstChunks, messages, user, removedFiles, isAttempt,
+    replacesIncomplete: isIncompleteAnswer(tail) };
 
   const messageRows = [
     ...changed.filter((row) => !isEmptyAnswer(row.message)),

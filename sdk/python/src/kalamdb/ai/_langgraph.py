@@ -17,6 +17,8 @@ from kalamdb.ai._resume import REFUSED, Resumption, original, result_text, steps
 _KEY = "langchain"  # in providerMetadata
 # The names under which providers report the end of a response, in its metadata.
 _END_REASONS = ("finish_reason", "stop_reason", "stopReason", "done_reason", "status")
+# The finish reasons of the AI SDK for a response that ended early, by those of LangChain.
+_EARLY_ENDS = {"length": "length", "content_filter": "content-filter", "refusal": "content-filter"}
 
 
 async def run_langgraph(
@@ -66,7 +68,8 @@ async def run_langgraph(
         command = Command(resume={interrupts[c]: {"type": "approve"} for c in approved})
     for call_id, interrupt_id in interrupts.items():
         yield {"type": "tool-approval-request", "toolCallId": call_id, "approvalId": interrupt_id}
-    yield {"type": "finish", **({"finishReason": "other"} if translator.lacks_reason else {})}
+    reason = translator.finish_reason
+    yield {"type": "finish", **({"finishReason": reason} if reason else {})}
 
 
 class _Translator:
@@ -75,7 +78,7 @@ class _Translator:
     def __init__(self, model_node: str, approved: set[str]) -> None:
         self.approved = approved
         self.interrupts: dict[str, str] = {}  # their ids, by the id of the call
-        self.lacks_reason = False  # whether a provider gave no reason for the last response's end
+        self.finish_reason: str | None = None  # set if the last response may be incomplete
         self._model_node = model_node
         self._running = set(approved)
         self._streamed: list[tuple[str, object]] = []  # the type and index of the step's blocks
@@ -118,9 +121,9 @@ class _Translator:
     def _end_step(self, message: Any) -> Iterator[Chunk]:
         """End the parts with the ids and signatures that only the complete message has."""
         origin = message.response_metadata
-        self.lacks_reason = "model_provider" in origin and not any(map(origin.get, _END_REASONS))
+        lacks_reason = "model_provider" in origin and not any(map(origin.get, _END_REASONS))
         # The Responses API always gives one. LangChain would run a call whose input was cut.
-        if self.lacks_reason and str(origin.get("id")).startswith("resp_"):
+        if lacks_reason and str(origin.get("id")).startswith("resp_"):
             raise RuntimeError("the model's stream ended before its response was complete")
         self.approved.clear()
         blocks = message.content_blocks
@@ -135,7 +138,8 @@ class _Translator:
         if not self._streamed:
             yield {"type": "start-step"}
         has_response = message.tool_calls or refusal or message.text
-        reason = message.response_metadata.get("normalized_finish_reason")
+        reason = origin.get("normalized_finish_reason")
+        self.finish_reason = "other" if lacks_reason else _EARLY_ENDS.get(reason)
         if reason in ("refusal", "content_filter") and not has_response:
             yield REFUSED
 

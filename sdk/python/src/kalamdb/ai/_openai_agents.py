@@ -46,6 +46,7 @@ async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGener
                 yield turn.record(chunk)
     run = Runner.run_streamed(agent, _input_items(turn.messages), **options)
     events: Any = run.stream_events()
+    finish: Chunk = {"type": "finish"}
     async with aclosing(events):
         try:
             async for event in events:
@@ -56,14 +57,14 @@ async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGener
                     for chunk in _result(event.item):
                         yield chunk
         except ModelRefusalError:
-            pass  # its text has been streamed, and is the answer
+            finish["finishReason"] = "content-filter"  # its text has been streamed
         except BaseException:
             run.cancel()  # closing the events would wait for the run
             raise
     for item in run.interruptions:
         call_id = item.call_id
         yield {"type": "tool-approval-request", "toolCallId": call_id, "approvalId": call_id}
-    yield {"type": "finish"}
+    yield finish
 
 
 async def _run_approved(agent: Any, turn: Resumption, options: dict[str, Any]) -> list[Any]:

@@ -13,6 +13,8 @@ from kalamdb.ai._state import is_empty_answer
 from kalamdb.ai._stored import message_of
 from kalamdb.ai._table import ChatTable, Statement
 
+_CUT_BY_LENGTH = re.compile(r'^(?=.*"type":"finish").*"finishReason":"length"', re.MULTILINE)
+
 
 def _prefix(attempt: int) -> str:
     """Return the text before a message that is set aside. Release 0.5 sees an empty answer."""
@@ -33,12 +35,29 @@ def ends_with_attempt(rows: list[Row]) -> bool:
     return len(rows) > 1 and unwrapped(rows[-2]).get("replaced_by") == rows[-1]["position"]
 
 
+def has_content(text: str) -> bool:
+    """Report whether a text has more than white space, as Unicode defines it."""
+    return bool(re.search(r"[\S\x1c-\x1f]", text))
+
+
+def is_incomplete_answer(rows: list[Row]) -> bool:
+    """Report whether the rows are a single answer that is not complete.
+
+    An attempt that is cut by length may replace only that.
+    """
+    if len(rows) != 1 or not rows[0]["base"]:
+        return False
+    return rows[0]["status"] != "done" or bool(_CUT_BY_LENGTH.search(rows[0]["chunks"]))
+
+
 def _has_output(message: Message) -> bool:
     """Report whether it has text, a file or a call. Data counts only if no model has begun."""
     parts = message["parts"]
     is_only_data = bool(parts) and all(part["type"].startswith("data-") for part in parts)
     return is_only_data or any(
-        part["text"] != "" if part["type"] == "text" else part["type"] == "file" or is_call(part)
+        has_content(part["text"])
+        if part["type"] == "text"
+        else part["type"] == "file" or is_call(part)
         for part in parts
     )
 

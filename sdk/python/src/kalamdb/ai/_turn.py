@@ -17,6 +17,7 @@ from kalamdb.ai._regenerate import (
     adopted_attempt,
     delete_aside,
     ends_with_attempt,
+    is_incomplete_answer,
     restore_aside,
     set_aside,
     unwrapped,
@@ -49,6 +50,8 @@ class Turn:
     """The hashes of the files in the messages that the request has removed."""
     is_attempt: bool
     """Whether a regenerate has set messages aside for this answer."""
+    replaces_incomplete: bool
+    """Whether those messages are only an answer that is not complete."""
 
 
 @dataclass(frozen=True)
@@ -171,6 +174,7 @@ def _try_turn(
         messages,
         removed_files,
         is_attempt,
+        is_incomplete_answer(tail),
     )
     new_rows = [row for row in changed if not is_empty_answer(row["message"])] + [
         {"position": top + i, "status": "done", "error": None, "message": message}

@@ -11,7 +11,6 @@ the server would rewrite the row each time.
 """
 
 import asyncio
-import re
 import threading
 import time
 from collections.abc import Callable
@@ -23,7 +22,7 @@ from kalamdb.ai._generator import Call, Generate, Generation
 from kalamdb.ai._json import decode, encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._reducer import Chunk, Reducer, check_chunk
-from kalamdb.ai._regenerate import conclude_attempt
+from kalamdb.ai._regenerate import conclude_attempt, has_content
 from kalamdb.ai._state import finished
 from kalamdb.ai._table import ChatTable
 from kalamdb.ai._turn import Turn
@@ -35,7 +34,13 @@ _MAX_BATCH = 1 << 17  # the characters in an append of several chunks; a larger 
 _HEARTBEATS_PER_TIMEOUT = 6
 _MESSAGE_ID_WAIT = 0.5  # seconds; a transport of release 0.3 reads the answer's id only once
 _CALL = '"toolCallId"'  # occurs in the chunks of a tool call
-_TEXT = re.compile(r'^(?=.*"type":"text-delta").*"delta":"[^"]', re.MULTILINE)  # adds text
+_FILTERED = "The provider's content filter ended the answer."
+_TOO_LONG = "The model reached its output limit before the end of the answer."
+
+
+def _has_text(lines: str) -> bool:
+    chunks = map(decode, filter(None, lines.split("\n")))
+    return any(chunk["type"] == "text-delta" and has_content(chunk["delta"]) for chunk in chunks)
 
 
 def uncancellable() -> Future[Any]:
@@ -179,7 +184,7 @@ class Writer:
         lines = unwritten[:end]
         sql, params = self._table.update(self._turn.row_id, "chunks = CONCAT(chunks, $3)", lines)
         # Text that arrives after a stop must not replace the old answer. A call is always stored.
-        if not self._awaits_output or _CALL in lines or not _TEXT.search(lines):
+        if not self._awaits_output or _CALL in lines or not _has_text(lines):
             self._table.apply((sql, params))
             self._awaits_output &= _CALL not in lines
         elif self._table.db.query(f"{sql} AND status = 'streaming'", params).row_count:
@@ -225,9 +230,15 @@ class Writer:
                 "answer may be cut; if this provider never gives a reason, omit the finish chunk"
             )
         if error is None:
-            self._end("done")
+            problem = self._attempt_problem() if self._turn.is_attempt else None
+            self._end("error" if problem else "done", problem)
         elif self._status == "streaming":
             self._fail(error)
+
+    def _attempt_problem(self) -> str | None:
+        if self._finish_reason == "length" and not self._turn.replaces_incomplete:
+            return _TOO_LONG
+        return _FILTERED if self._finish_reason == "content-filter" else None
 
     def _may_be_cut(self) -> bool:
         # "other" stands both for a cut stream and for a provider that never gives a reason. So it
