@@ -313,6 +313,24 @@ async def test_a_filtered_cut_or_blank_regenerate_replaces_nothing(
     assert texts(chat.history) == ["Tell", "Once", "Go on"]
 
 
+@pytest.mark.parametrize("recipe", ["with_pydantic_ai.py"])  # the others don't stream inputs
+async def test_a_stop_in_the_input_of_a_call_replaces_nothing(
+    chat: Chat, generate: Generate, model: ModelAPI
+) -> None:
+    model.reply(says("Once"))
+    await chat.turn(generate, question("Tell"))
+    for text, trigger in (("Tell", "regenerate-message"), ("Look", "submit-message")):
+        model.reply({**uses("get_weather", text), "arguments": '{"city":"', "hangs": True})
+        answer = await chat.post(generate, question(text), trigger=trigger)
+        await chat.shows("inputTextDelta")
+        chat.stop()
+        await chat.wait(answer)
+    model.reply(says("Well"))
+    await chat.turn(generate, question("Go on"))
+    assert model.history()[:3] == ["user: Tell", "assistant: Once", "user: Look"]
+    assert "The tool was not run" in model.history()[-2]
+
+
 async def test_a_graph_of_ones_own(chat: Chat) -> None:
     paid = []
 

@@ -310,3 +310,13 @@ async def test_an_answer_cut_by_length_replaces_only_an_incomplete_one(chat: Cha
     await regenerate(chat, [*say("Th"), cut])
     assert "output limit" in chat.rows()[-1]["error"]
     await assert_kept(chat)
+
+
+@pytest.mark.parametrize(("text", "by_provider"), [("{}", False), ("", False), ('{"a', True)])
+async def test_an_unfinished_call_that_may_have_run_stays(
+    answered: Chat, text: str, by_provider: bool
+) -> None:
+    call = {"toolCallId": "m", "toolName": "mail", "providerExecuted": by_provider}
+    delta: Chunk = {"type": "tool-input-delta", "toolCallId": "m", "inputTextDelta": text}
+    await regenerate(answered, [{"type": "tool-input-start", **call}, delta, FAILURE])
+    assert [part["errorText"] for part in answered.messages()[1]["parts"]] == [INTERRUPTED]

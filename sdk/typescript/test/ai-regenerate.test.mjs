@@ -124,6 +124,46 @@ test("a regenerate in an AI SDK chat", async (t) => {
     }
   });
 
+  const fragment = [{ type: "tool-input-start", id: "m", toolName: "pay" }, { type: "tool-input-delta", id: "m", delta: '{"city":"' }];
+
+  await t.test("keeps the old answer after a stop in the input of a call", async (t) => {
+    const a = app(t, server, payments());
+    const tab = a.device({ watch: true });
+    const stop = async (sent) => {
+      (await a.nextCall()).emit(...fragment);
+      await until(() => toolParts(tab.chat.messages)[0]?.input, "some input");
+      await tab.transport.stop("c");
+      await Promise.all([sent, a.finished()]);
+    };
+    await tab.turn("q", "old");
+    await stop(tab.chat.regenerate());
+    await tab.shows("q", "old");
+    await stop(tab.chat.sendMessage({ text: "more" }));
+    await until(() => /not run/.test(toolParts(tab.chat.messages)[0].errorText), "the result");
+    assert.deepEqual(await tab.stored(), ["q", "old", "more", ""]);
+  });
+
+  await t.test("stays only if its unfinished call may have run", async (t) => {
+    const start = { ...mail, type: "tool-input-start", input: undefined };
+    const input = (inputTextDelta) => ({ type: "tool-input-delta", toolCallId: "m", inputTextDelta });
+    for (const chunks of [[start, input('{"a'), failure], [{ ...mail, type: "tool-input-error", input: '{"a', errorText: "invalid" }, finish]]) {
+      const a = await answered(t);
+      await a.turn(regenerate(), chunks);
+      await assertKept(a);
+    }
+    // The streams of the last two ignore the signal.
+    for (const [chunks, isDead] of [[[start, input("{}"), failure]], [[start, input(""), failure]],
+      [[{ ...start, providerExecuted: true }, input('{"a'), failure]], [[start, input('{"a')], false], [[start, input('{"a')], true]]) {
+      const a = await answered(t);
+      const ended = a.turn(regenerate(), chunks);
+      await until(async () => (await a.rows()).at(-1).chunks.includes("inputTextDelta"), "the input");
+      if (isDead) await a.killRoute();
+      if (isDead !== undefined) await a.device().transport.stop("c");
+      await ended;
+      assert.match(toolParts(await a.device().transport.loadMessages("c"))[0].errorText, /may or may not/);
+    }
+  });
+
   await t.test("keeps the old answer after a throw", async (t) => {
     const a = await answered(t);
     await a.turn(regenerate(), () => assert.fail("no key"));

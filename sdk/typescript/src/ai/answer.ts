@@ -5,6 +5,7 @@ import { asError, KalamError } from "../errors.js";
 import { callSafely } from "../listeners.js";
 import { ChatFiles } from "./files.js";
 import { modelHistory } from "./history.js";
+import { StreamingInputs } from "./inputs.js";
 import { messageOf, parseChunks } from "./messages.js";
 import { parseRequest, Refusal } from "./plan.js";
 import { concludeAttempt, hasContent } from "./regenerate.js";
@@ -23,6 +24,8 @@ const maxBatch = 1 << 17;
 const heartbeatsPerTimeout = 6;
 /** How long the response waits for the answer's id. A transport of release 0.3 reads the id only once. */
 const messageIdWaitMs = 500;
+/** How long a stream may take to end after a stop, for a call with incomplete input to count as not run. */
+const streamEndWaitMs = 250;
 const filteredText = "The provider's content filter ended the answer.";
 const tooLongText = "The model reached its output limit before the end of the answer.";
 
@@ -124,6 +127,9 @@ class AnswerWriter {
   private finishReason: string | undefined;
   /** The number of text and reasoning parts that have started but not ended. */
   private openParts = 0;
+  private readonly inputs = new StreamingInputs();
+  /** Resolves to whether the stream had no more chunks than were read. */
+  private isExhausted = Promise.resolve(true);
   private onChunk = (): void => undefined;
 
   constructor(
@@ -147,6 +153,7 @@ class AnswerWriter {
     });
     this.onChunk();
     clearInterval(heartbeat);
+    if (await this.isExhausted) for (const chunk of this.inputs.notRunChunks()) this.append(`${JSON.stringify(chunk)}\n`);
     await this.appending;
     this.end("done");
     await this.finish().catch(this.onError);
@@ -170,9 +177,16 @@ class AnswerWriter {
     // Cancelling rejects if the stream has already failed, and read reports that.
     const cancel = (): void => void reader.cancel().catch(() => undefined);
     if (signal.aborted) return cancel();
-    signal.addEventListener("abort", cancel);
+    let read: ReturnType<typeof reader.read>;
+    signal.addEventListener("abort", () => {
+      if (this.inputs.notRunChunks().length === 0) return cancel();
+      // A stream that is read late, or that ignores the signal, may still complete the call and run it.
+      const hasEnded = read.then(({ done, value }) => done || ["abort", "error"].includes(value?.type), () => true);
+      this.isExhausted = Promise.race([hasEnded, sleep(streamEndWaitMs).then(() => false)]).finally(cancel);
+    });
     for (;;) {
-      const { done, value: chunk } = await reader.read();
+      read = reader.read();
+      const { done, value: chunk } = await read;
       if (signal.aborted) return;
       if (done) return this.checkFinished();
       if (typeof chunk?.type !== "string") {
@@ -185,6 +199,7 @@ class AnswerWriter {
       if (chunk.type === "finish") this.finishReason = chunk.finishReason;
       if (chunk.type === "text-start" || chunk.type === "reasoning-start") this.openParts++;
       if (chunk.type === "text-end" || chunk.type === "reasoning-end") this.openParts--;
+      this.inputs.observe(chunk);
       this.onChunk();
       // Readers take the id from the base.
       this.append(`${JSON.stringify(chunk.type === "start" ? { ...chunk, messageId: undefined } : chunk)}\n`);

@@ -1,9 +1,10 @@
 // A regenerate sets the old messages aside in their rows, until its attempt has replaced them or
 // has failed. Readers derive the outcome from the attempt's row, so it needs no living writer.
 // See docs/format/ai-sdk.md.
-import { isToolUIPart, type UIMessage } from "ai";
+import type { UIMessage } from "ai";
 import type { Statement } from "../requests.js";
 import { isEmptyAnswer, messageOf } from "./messages.js";
+import { isCompleteCall } from "./state.js";
 import { inChatOrder, type ChatTable, type LastRow, type MessageRow } from "./table.js";
 
 /** The text before a message that is set aside. To a reader of release 0.5, the whole is an empty answer. */
@@ -47,13 +48,13 @@ export function isIncompleteAnswer([row, ...later]: MessageRow[]): boolean {
 /** Reports whether a message has text, a file or a tool call. Data is an answer only if no model has begun one. */
 function hasOutput({ parts }: UIMessage): boolean {
   const isOnlyData = parts.length > 0 && parts.every((part) => part.type.startsWith("data-"));
-  return isOnlyData || parts.some((part) => part.type === "text" ? hasContent(part.text) : part.type === "file" || isToolUIPart(part));
+  return isOnlyData || parts.some((part) => part.type === "text" ? hasContent(part.text) : part.type === "file" || isCompleteCall(part));
 }
 
 async function hasFailed(attempt: MessageRow): Promise<boolean> {
   if (attempt.status === "streaming") return false;
   const message = await messageOf(attempt);
-  return !message.parts.some(isToolUIPart) && (attempt.status !== "done" || !hasOutput(message));
+  return !message.parts.some(isCompleteCall) && (attempt.status !== "done" || !hasOutput(message));
 }
 
 /** Returns the rows that make up the chat. Of each regenerate, these are either the old rows or the attempt. */
@@ -132,7 +133,7 @@ export function deleteAside(table: ChatTable, attempt: number): Statement {
 export function concludeAttempt(table: ChatTable, attempt: number, message: UIMessage): Statement[] {
   if (!hasOutput(message)) return [];
   const deletion = deleteAside(table, attempt);
-  const succeeded = message.parts.some(isToolUIPart) ? "" : " AND a.status = 'done'";
+  const succeeded = message.parts.some(isCompleteCall) ? "" : " AND a.status = 'done'";
   return [{ ...deletion,
     sql: `${deletion.sql} AND EXISTS (SELECT 1 FROM ${table.name} a WHERE a.chat_id = $1 AND a.position = ${attempt}${succeeded})` }];
 }

@@ -19,6 +19,7 @@ type CallState = ToolPart["state"] | "interrupted" | "preliminary";
 
 const interruptedText = "The tool call was interrupted. It may or may not have taken effect.";
 export const notRunText = "The tool was not run, because the chat went on before the approval was sent.";
+export const incompleteText = "The tool was not run, because its input was incomplete.";
 
 /** The states to which a device may advance a tool call. */
 const deviceTransitions: Partial<Record<CallState, CallState[]>> = {
@@ -32,6 +33,13 @@ const deviceTransitions: Partial<Record<CallState, CallState[]>> = {
 function callState(part: ToolPart): CallState {
   if (part.state === "output-error" && part.errorText === interruptedText) return "interrupted";
   return part.state === "output-available" && part.preliminary ? "preliminary" : part.state;
+}
+
+/** Reports whether a part is a tool call, other than one whose input was incomplete or invalid. */
+export function isCompleteCall(part: UIMessage["parts"][number]): boolean {
+  if (!isToolUIPart(part)) return false;
+  if (part.state !== "output-error") return true;
+  return part.errorText !== incompleteText && !(part.input === undefined && "rawInput" in part && part.rawInput !== undefined);
 }
 
 /** Returns the calls that were approved or denied, and have no result yet. */

@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator
 
 from kalamdb._values import Row
-from kalamdb.ai._reducer import Message, is_call
-from kalamdb.ai._state import is_empty_answer
+from kalamdb.ai._reducer import Message
+from kalamdb.ai._state import is_complete_call, is_empty_answer
 from kalamdb.ai._stored import message_of
 from kalamdb.ai._table import ChatTable, Statement
 
@@ -57,7 +57,7 @@ def _has_output(message: Message) -> bool:
     return is_only_data or any(
         has_content(part["text"])
         if part["type"] == "text"
-        else part["type"] == "file" or is_call(part)
+        else part["type"] == "file" or is_complete_call(part)
         for part in parts
     )
 
@@ -66,7 +66,7 @@ def _has_failed(attempt: Row) -> bool:
     if attempt["status"] == "streaming":
         return False
     message = message_of(attempt, gone_on=False)
-    has_call = any(map(is_call, message["parts"]))
+    has_call = any(map(is_complete_call, message["parts"]))
     return not has_call and (attempt["status"] != "done" or not _has_output(message))
 
 
@@ -141,5 +141,5 @@ def conclude_attempt(table: ChatTable, attempt: int, message: Message) -> Iterat
     if _has_output(message):
         sql, params = delete_aside(table, attempt)
         row = f"SELECT 1 FROM {table.name} a WHERE a.chat_id = $1 AND a.position = {attempt}"
-        succeeded = "" if any(map(is_call, message["parts"])) else " AND a.status = 'done'"
+        succeeded = "" if any(map(is_complete_call, message["parts"])) else " AND a.status = 'done'"
         yield f"{sql} AND EXISTS ({row}{succeeded})", params

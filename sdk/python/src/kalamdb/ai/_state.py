@@ -13,6 +13,7 @@ from kalamdb.ai._reducer import Chunk, Message, Part, is_call, map_parts, pick, 
 
 INTERRUPTED = "The tool call was interrupted. It may or may not have taken effect."
 NOT_RUN = "The tool was not run, because the chat went on before the approval was sent."
+INCOMPLETE = "The tool was not run, because its input was incomplete."
 
 _RESULTS = ("output-available", "output-error")
 # The states to which a device may advance a call.
@@ -38,6 +39,13 @@ def _approval(call: Part) -> Part:
 
 def _without(part: Part, *names: str) -> Part:
     return {name: value for name, value in part.items() if name not in names}
+
+
+def is_complete_call(part: Part) -> bool:
+    """Report whether a part is a tool call, other than one with an incomplete or invalid input."""
+    if not is_call(part) or part.get("state") != "output-error":
+        return is_call(part)
+    return part.get("errorText") != INCOMPLETE and ("input" in part or "rawInput" not in part)
 
 
 def with_tool_results(stored: Message, local: Message | None) -> Message:

@@ -19,6 +19,7 @@ from typing import Any
 
 from kalamdb._errors import KalamError
 from kalamdb.ai._generator import Call, Generate, Generation
+from kalamdb.ai._inputs import StreamingInputs
 from kalamdb.ai._json import decode, encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._reducer import Chunk, Reducer, check_chunk
@@ -65,6 +66,7 @@ class Writer:
 
         self._changed = threading.Condition()  # guards the fields below
         self._reducer = Reducer(decode(self._base_json))
+        self._inputs = StreamingInputs()
         self._status = "streaming"
         self._error_text: str | None = None
         self._pending: list[str] = []
@@ -93,6 +95,12 @@ class Writer:
             self._fail(error)
         if self._status != "done":
             generation.abort()
+        with self._changed:
+            if self._pending_stored:  # the model may be ahead of the chunks that were read
+                self._inputs.forget()
+            for chunk in self._inputs.not_run_chunks():
+                self._reducer.apply(chunk)
+                self._pending.append(encode(chunk, "a chunk") + "\n")
         self._append(heartbeat=False, poll=False)
         self._finish()
 
@@ -138,6 +146,7 @@ class Writer:
             if self._status != "streaming":
                 raise AnswerEnded
             self._reducer.apply(decode(line))  # a copy, because the application may reuse its dict
+            self._inputs.observe(chunk)
             if chunk["type"] == "start" and not self._has_start:
                 self._has_start = True
                 if message_id and not self._turn.base["parts"]:
@@ -175,6 +184,8 @@ class Writer:
         if stored and self._status == "streaming":
             stored.set_result(None)
         elif stored:
+            with self._changed:  # the model may be ahead of the chunks that were read
+                self._inputs.forget()
             stored.set_exception(AnswerEnded())
         return bool(lines)
 
