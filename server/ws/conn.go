@@ -41,8 +41,8 @@ type conn struct {
 	ctx        context.Context // ends with the connection
 	cancel     context.CancelFunc
 	opened     time.Time
-	lastRead   atomic.Int64 // when the last complete frame arrived, in Unix nanoseconds
-	writeBegan atomic.Int64 // when the current write began, in Unix nanoseconds, or 0
+	lastRead   atomic.Int64 // when the last complete frame arrived; see ticksOf
+	writeBegan atomic.Int64 // when the current write began, or 0; see ticksOf
 	budget     *live.Budget // limits the changes queued for this connection
 	slots      *fair.Slots  // limits a user's concurrent statements; nil for no limit
 	peer       string       // the client's address and port
@@ -123,7 +123,7 @@ func newConn(s *Server, c net.Conn, leftover []byte) *conn {
 	n.ctx, n.cancel = context.WithCancel(s.ctx)
 	n.changed.L = &n.mu
 	n.lastPing = n.opened
-	n.lastRead.Store(n.opened.UnixNano())
+	n.lastRead.Store(ticksOf(n.opened))
 	return n
 }
 

@@ -74,13 +74,21 @@ func (c *conn) check(now time.Time) {
 	}
 }
 
+// ticksOf returns a time in a form that fits an atomic integer, and follows the monotonic clock. So
+// a step of the wall clock does not make a connection seem silent.
+func ticksOf(t time.Time) int64 { return int64(t.Sub(tickZero)) }
+
+func timeOf(ticks int64) time.Time { return tickZero.Add(time.Duration(ticks)) }
+
+var tickZero = time.Now().Add(-time.Hour)
+
 func (c *conn) silentLocked(now time.Time) bool {
-	heard := time.Unix(0, c.lastRead.Load())
+	heard := timeOf(c.lastRead.Load())
 	if now.Sub(heard) > (silentPings+1)*c.srv.opts.PingInterval {
 		return true
 	}
 	// A probe's ping may be queued after a slow write, so that write gets the same time to finish.
-	began := time.Unix(0, c.writeBegan.Load())
+	began := timeOf(c.writeBegan.Load())
 	return c.probedAt.After(heard) && now.Sub(c.probedAt) > probeTimeout &&
 		now.Sub(began) > probeTimeout
 }
@@ -94,7 +102,7 @@ const probeTimeout = 5 * time.Second
 func (c *conn) probe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.probedAt.After(time.Unix(0, c.lastRead.Load())) {
+	if c.probedAt.After(timeOf(c.lastRead.Load())) {
 		return // the previous probe is still unanswered
 	}
 	c.probedAt = time.Now()
@@ -108,7 +116,7 @@ const maxStall = time.Second
 // if too much data is queued for all connections together.
 func (c *conn) interruptStalledWrite(now time.Time) {
 	since := c.writeBegan.Load()
-	if since == 0 || !c.srv.opts.Total.Over() || now.Sub(time.Unix(0, since)) < maxStall {
+	if since == 0 || !c.srv.opts.Total.Over() || now.Sub(timeOf(since)) < maxStall {
 		return
 	}
 	if err := c.net.SetWriteDeadline(now); err != nil {

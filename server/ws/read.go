@@ -130,7 +130,7 @@ func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
 		left -= n
 	}
 	ws.Cipher(msg[start:], h.Mask, 0)
-	c.lastRead.Store(time.Now().UnixNano())
+	c.lastRead.Store(ticksOf(time.Now()))
 	return msg, nil
 }
 
@@ -142,7 +142,7 @@ func (c *conn) control(h ws.Header) error {
 		return errors.Join(errBroken, err)
 	}
 	ws.Cipher(payload, h.Mask, 0)
-	c.lastRead.Store(time.Now().UnixNano())
+	c.lastRead.Store(ticksOf(time.Now()))
 	switch h.OpCode {
 	case ws.OpPing:
 		c.sendFrame(ws.OpPong, payload)

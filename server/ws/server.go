@@ -189,7 +189,8 @@ func (s *Server) Sessions() (all []activity.Session) {
 		}
 		all = append(all, activity.Session{
 			ID: strconv.FormatInt(c.number, 10), User: id.Caller, Role: id.Role,
-			Remote: caller.Address(c.peer), Since: c.opened, Last: time.Unix(0, c.lastRead.Load()),
+			Remote: caller.Address(c.peer), Since: c.opened,
+			Last:     time.Now().Add(-time.Since(timeOf(c.lastRead.Load()))),
 			Requests: c.requests.Load(), Expires: id.ExpiresAt,
 		})
 	}

@@ -264,7 +264,7 @@ func (c *conn) writeBytes(frames []byte) (at int, err error) {
 		if err := c.net.SetWriteDeadline(time.Now().Add(c.srv.opts.WriteTimeout)); err != nil {
 			return at, err
 		}
-		c.writeBegan.Store(time.Now().UnixNano())
+		c.writeBegan.Store(ticksOf(time.Now()))
 		n, err := c.net.Write(frames[at:end])
 		c.writeBegan.Store(0)
 		at += n
