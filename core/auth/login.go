@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -170,7 +171,7 @@ func (s *Service) olderThan(c *claims, moment time.Time) error {
 		issued = c.IssuedAt.Time
 	}
 	switch {
-	case issued.Add(time.Second).After(moment):
+	case issued.Add(time.Second).After(s.opts.Guard.Corrected(moment)):
 		return nil
 	case c.IssuedAt == nil:
 		return fault.New(fault.InvalidCredentials, "this user's earlier tokens were revoked, and "+
@@ -185,7 +186,7 @@ func EndLogins(u *ddl.User, now time.Time) {
 	now = now.UTC()
 	u.Epoch++
 	u.SparedLogin = ""
-	if u.Changed == nil || now.After(*u.Changed) {
+	if u.Changed == nil || now.After(*u.Changed) || futuretime.IsFarAhead(*u.Changed, now) {
 		u.Changed = &now
 	}
 }

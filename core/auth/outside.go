@@ -41,7 +41,7 @@ func (s *Service) verifyOutside(ctx context.Context, token string) (
 		u, err = s.createOutsideAccount(ctx, t)
 	}
 	if err == nil {
-		err = checkOutsideAccount(t, u)
+		err = s.checkOutsideAccount(t, u)
 	}
 	if err != nil {
 		return who, true, err
@@ -79,7 +79,7 @@ var errOutsideEnded = fault.New(fault.InvalidCredentials,
 	"this token's login has ended; get a new token from its issuer")
 
 // checkOutsideAccount returns why a verified token does not open its account, or nil.
-func checkOutsideAccount(t *issuer.Token, u *ddl.User) error {
+func (s *Service) checkOutsideAccount(t *issuer.Token, u *ddl.User) error {
 	switch {
 	case u.Deleted != nil:
 		return fault.New(fault.InvalidCredentials,
@@ -106,7 +106,7 @@ func checkOutsideAccount(t *issuer.Token, u *ddl.User) error {
 	if u.Changed != nil && u.Changed.After(revokedBefore) {
 		revokedBefore = *u.Changed
 	}
-	switch {
+	switch revokedBefore = s.opts.Guard.Corrected(revokedBefore); {
 	case revokedBefore.IsZero():
 		return nil
 	case t.IssuedAt.IsZero():

@@ -24,6 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/textcache"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -46,9 +47,10 @@ type Options struct {
 	AccessTTL          time.Duration // 0 means 15 minutes
 	RefreshTTL         time.Duration // 0 means 30 days
 	Now                func() time.Time
-	RootPasswordFile   string // where a generated password was written, "" if none
-	ConcurrentHashes   int    // 0 means 2
-	FailuresBeforeLock int    // of a client for an account; 0 means 10
+	Guard              *timeguard.Guard // corrects the times of revocations; may be nil
+	RootPasswordFile   string           // where a generated password was written, "" if none
+	ConcurrentHashes   int              // 0 means 2
+	FailuresBeforeLock int              // of a client for an account; 0 means 10
 	LockFor            time.Duration
 	// Slowed is told of a client who has to wait for so long before trying an account
 	// again, by its address or network. nil tells nobody.

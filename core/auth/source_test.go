@@ -96,3 +96,17 @@ func TestService_LockEndsWhenTheClockIsSetBack(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestService_TokenOfAClockThatWasAheadHasExpired(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.now = w.now.Add(8 * time.Hour)
+	tokens, err := w.Login(t.Context(), "root", "root-password")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.mustVerify(t, tokens.AccessToken)
+	w.now = w.now.Add(-8 * time.Hour)
+	_, err = w.Verify(t.Context(), tokens.AccessToken)
+	wantCode(t, "after the correction", err, fault.TokenExpired)
+}

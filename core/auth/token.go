@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -168,6 +169,10 @@ func (s *Service) Verify(ctx context.Context, token string) (session.Identity, e
 	}
 	if err != nil {
 		return session.Identity{}, s.explainRefusal(token, err)
+	}
+	// A token that this server has issued while its clock was ahead would last for too long.
+	if c.Login != "" && c.IssuedAt != nil && futuretime.IsAhead(c.IssuedAt.Time, s.opts.Now()) {
+		return session.Identity{}, errExpired
 	}
 	u, seq, err := s.accounts.Account(id)
 	if err != nil {

@@ -251,6 +251,12 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 			run.notef("%s", warning)
 		}
 	}
+	if last := c.links[len(c.links)-1]; !run.own && !r.VerifyOnly {
+		b.Guard.Restored(last.At)
+		if r.Table == "" && r.Owner == "" { // these keep the times of their rows
+			b.Guard.Inherit(last.Leads)
+		}
+	}
 	run.gone.erased, err = b.erasures(ctx, c.place)
 	return run, err
 }

@@ -128,6 +128,9 @@ func (b *Backups) age(r *record) time.Duration {
 	age := now.Sub(at)
 	if age < 0 { // at is a commit time, and those lead a clock that was set back
 		age = max(0, b.Clock.Time().Sub(at))
+		if !r.Continuous { // leading commit times stand still while the server is down
+			age = max(age, now.Sub(b.Guard.Corrected(r.Asked)))
+		}
 	}
 	if idle := now.Sub(complete); idle >= 0 {
 		age = min(age, idle)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 )
 
 // Greeting is what a node says of itself before it shares data with another. It is
@@ -28,6 +29,8 @@ type Greeting struct {
 	Report *Report `json:"report,omitempty"`
 	// Lost is true if CLUSTER RECOVER has shut the receiver out.
 	Lost bool `json:"lost,omitempty"`
+	// Leads is set in an answer if commit times have ever led the clock.
+	Leads *timeguard.Leads `json:"leads,omitempty"`
 }
 
 // Report is a node's contribution to the routing tables of the others.

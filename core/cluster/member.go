@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 )
 
 // meetEvery is how often a node that may not begin yet greets the others again.
@@ -66,6 +67,8 @@ type Setup struct {
 	OnRejected func(error)
 	// Routes, if not nil, is the routing table that greetings keep current.
 	Routes routingTable
+	// Guard, if not nil, supplies the leads in answers.
+	Guard *timeguard.Guard
 }
 
 // Member is this node's belonging to a cluster. It is safe for concurrent use.
@@ -176,6 +179,9 @@ func (m *Member) Answer(theirs Greeting) (Greeting, error) {
 	mine := m.Greeting()
 	mine.Stamp, mine.Seen = stamp, seen
 	m.addReport(&mine, theirs.Node)
+	if leads := m.setup.Guard.Leads(); len(leads) > 0 {
+		mine.Leads = &leads
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := mine.fits(&theirs); err != nil {

@@ -44,7 +44,7 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 	}
 	options := auth.Options{
 		Audience: o.Audience, AccessTTL: o.AccessTTL, RefreshTTL: o.RefreshTTL,
-		RotateRefresh: o.RotateRefreshTokens, Logger: o.Logger, Now: o.Now,
+		RotateRefresh: o.RotateRefreshTokens, Logger: o.Logger, Now: o.Now, Guard: e.guard,
 		Slowed: func(ctx context.Context, u ident.UserID, from string, wait time.Duration) {
 			e.audit.Slowed(ctx, u, from, wait)
 		},

@@ -32,6 +32,9 @@ func (s *Self) countClocks() {
 			theirs, err = greet(ctx, to, mine)
 			return theirs.Clock, err
 		})
+		if err == nil && theirs.Leads != nil {
+			s.Guard.Inherit(*theirs.Leads)
+		}
 		return theirs, err
 	}
 }

@@ -136,7 +136,7 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 		Nodes: s.Nodes, Join: s.Join, Shards: s.DB.Shards(), Release: s.Release,
 		Commands: int(s.Reads), Barrier: s.storedBarrier, MaxClockOffset: s.MaxClockOffset,
 		Now: s.wallClock(), NewID: cluster.NewID, Logger: s.Logger, MeetEvery: s.ticks(5),
-		ListenFirst: s.ticks(50), OnRejected: s.fail, Routes: s.routes,
+		ListenFirst: s.ticks(50), OnRejected: s.fail, Routes: s.routes, Guard: s.Guard,
 	})
 	if err != nil {
 		return err

@@ -49,6 +49,23 @@ func (g *Guard) ExpiredBelow(now time.Time, ttl time.Duration) clock.Seq {
 	return clock.ExpiredBelow(now, ttl)
 }
 
+// Restored tells a new server that it gets data from a moment in the past. Nothing has confirmed
+// its clock yet, so the time since then counts as downtime.
+func (g *Guard) Restored(moment time.Time) {
+	if g == nil {
+		return
+	}
+	g.update(func() {
+		r := &g.record
+		gap := r.Time.Sub(moment.Round(0)) - r.pending()
+		if r.Age >= r.hold || gap < r.minStep || len(r.Steps) == maxEntries {
+			return
+		}
+		r.Steps = append(r.Steps, step{gap, r.hold, gap >= oldBackup && g.nodes == 1})
+		r.addSkip(skip{To: r.Commit, Size: gap, Left: r.hold})
+	})
+}
+
 func (g *Guard) isUrgent() bool { return g.opts.Urgent != nil && g.opts.Urgent() }
 
 // snapshotAt returns a snapshot that knows all skips up to a commit time. It lowers that time if

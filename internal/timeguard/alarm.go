@@ -39,27 +39,27 @@ func (g *Guard) Alarms() (all []Alarm) {
 	case g.verdict == disputed:
 		add(CodeWrong, "the clock of this node has stepped or differs from another node's, and no "+
 			"majority agrees on the time; synchronize the clocks, and start the missing nodes")
+	case g.verdict == setBack && s.wall.After(s.Time.Add(-largeStep)):
+		add(CodeWrong, "the clocks of most nodes have gone back, and this node keeps its own time for "+
+			"another %s; synchronize them, for example with NTP", formatDuration(s.hold-s.Ignored))
 	case g.verdict == setBack:
 		add(CodeWrong, "the clock has gone back, and is %s the server's own time, which stays in use "+
 			"for another %s; if the clock is wrong, "+advice,
 			s.offset(), formatDuration(s.hold-s.Ignored))
 	}
 	if slices.ContainsFunc(s.Steps, func(s step) bool { return s.Alarm }) {
-		add(CodeStepped, "the clock has moved forward by %s while the server was stopped or asleep, "+
+		add(CodeStepped, "the clock has moved forward by %s since the data was last used, "+
 			"or because it was set; deleting old data waits for another %s, so correct the clock by "+
 			"then if it is wrong", formatDuration(s.pending()), formatDuration(s.Steps[len(s.Steps)-1].Left))
 	}
 	if s.tracksCommits && s.Ahead >= s.minStep {
 		add(CodeLead, "commit times are %s ahead of the clock, which was ahead or is behind now; "+
-			"until it has caught up in %s, _updated is in the future, and AS OF and UNTIL need such "+
-			"a time", formatDuration(s.Ahead), formatDuration(min(s.Ahead, maxLead)*commitSlowdown))
+			"catching up takes ten times as long, and until then _updated is in the future, and AS OF "+
+			"and UNTIL need such a time", formatDuration(s.Ahead))
 	}
 	g.since = since
 	return all
 }
-
-// maxLead keeps the time for catching up from overflowing.
-const maxLead = 25 * 365 * 24 * time.Hour
 
 // offset describes the wall clock relative to the trusted time, as in "3s ahead of".
 func (s *snapshot) offset() string {

@@ -33,6 +33,8 @@ const (
 	largeStep = time.Minute
 	// longDowntime is the least time between a stop and a start that raises an alarm.
 	longDowntime = time.Hour
+	// oldBackup is the least age of a restored backup that raises one.
+	oldBackup = 48 * time.Hour
 )
 
 // Options configure a Guard.
@@ -191,23 +193,24 @@ type verdict int
 const (
 	undecided verdict = iota // a starting node has heard no other one
 	trusted                  // the wall clock
-	setBack                  // a single server ignores a backward step
+	setBack                  // a backward step of the wall clock or the majority is ignored
 	outvoted                 // a majority has another time
 	disputed                 // there is no majority, and the wall clock has stepped or is contradicted
 )
 
 // decide returns the time. REQUIRES: g.mu.
 func (g *Guard) decide(wall time.Time, running time.Duration) (time.Time, verdict) {
+	now, v := wall, trusted
 	if g.nodes != 1 {
-		return g.count(wall, running)
+		now, v = g.count(wall, running)
 	}
 	// What is written while the clock is behind would look old after the correction, and be deleted.
 	// But the first time of a new database is no better confirmed than a step.
 	r := &g.record
-	if r.Time.Sub(wall)-r.pending() >= largeStep && r.Age >= r.hold && r.Ignored < r.hold {
+	if r.Time.Sub(now)-r.pending() >= largeStep && r.Age >= r.hold && r.Ignored < r.hold {
 		return r.Time, setBack
 	}
-	return wall, trusted
+	return now, v
 }
 
 func earlier(a, b time.Time) time.Time {

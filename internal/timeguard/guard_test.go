@@ -135,6 +135,48 @@ func TestLeads_Check(t *testing.T) {
 	}
 }
 
+func TestGuard_Restored(t *testing.T) {
+	m := newMachine(t, timeguard.Options{})
+	backup := m.truth
+	m.offset, m.opts.Stored = 40*day, nil
+	m.start(0)
+	m.Restored(backup)
+	m.Restored(backup)
+	m.wantAlarms(timeguard.CodeStepped)
+	m.wantNear("Settled", m.Settled(m.Now()), 0)
+	m.wantNear("the cutoff", m.RemovableBefore(m.commits.Now().Time(), day), -day)
+	m.offset = 0
+	m.run(2 * hold)
+	if cutoff := m.RemovableBefore(m.commitTime(), day); cutoff.After(m.truth.Add(-day)) {
+		t.Errorf("after the correction, the cutoff for a day is %s", cutoff)
+	}
+	m.Restored(backup.Add(-10 * day)) // the clock has been confirmed by now
+	m.wantAlarms(timeguard.CodeLead)
+}
+
+func TestGuard_Inherit(t *testing.T) {
+	first := newMachine(t, timeguard.Options{})
+	first.offset = 40 * day
+	stamp := first.Now()
+	last := first.commits.Now()
+	first.offset = 0
+	first.run(time.Minute)
+	first.wantNear("the corrected time", first.Corrected(stamp), -time.Minute)
+	moment := first.truth
+
+	second := newMachine(t, timeguard.Options{})
+	second.run(time.Hour)
+	second.commits.Observe(last)
+	second.Check()
+	for range 2 {
+		second.Inherit(first.Leads())
+		first.Inherit(second.Leads())
+	}
+	if _, err := second.Leads().Check(moment, second.Now()); err == nil || len(first.Leads()) != 1 || len(second.Leads()) != 1 {
+		t.Errorf("got %v, with the leads %v and %v", err, first.Leads(), second.Leads())
+	}
+}
+
 // Clocks step by seconds to years, in both directions, and are corrected within the hold.
 func TestGuard_random(t *testing.T) {
 	const slack = 15 * time.Second // for the steps that are too small to record

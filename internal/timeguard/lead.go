@@ -2,6 +2,7 @@ package timeguard
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -25,6 +26,61 @@ func (g *Guard) Leads() Leads {
 		return nil
 	}
 	return g.current.Load().Leads
+}
+
+// bounded merges the two oldest periods if the list is too long.
+func (list Leads) bounded() Leads {
+	if len(list) <= maxEntries {
+		return list
+	}
+	list[1] = Lead{From: earlier(list[0].From, list[1].From), To: list[1].To,
+		Ahead: max(list[0].Ahead, list[1].Ahead)}
+	return list[1:]
+}
+
+func (l Lead) endsBefore(t time.Time) bool { return !l.To.IsZero() && l.To.Before(t) }
+
+// Inherit adds the periods that another node or a backup knows, and that this node has missed.
+func (g *Guard) Inherit(others Leads) {
+	if g == nil || len(others) == 0 {
+		return
+	}
+	g.update(func() {
+		for _, l := range others {
+			if !l.To.IsZero() || !l.Resumes.IsZero() { // else the other clock may only be behind
+				g.record.inherit(l)
+			}
+		}
+	})
+}
+
+func (r *record) inherit(other Lead) {
+	i := slices.IndexFunc(r.Leads, func(l Lead) bool { return !l.endsBefore(other.From) })
+	switch {
+	case i < 0:
+		r.Leads = append(r.Leads, other).bounded()
+	case other.endsBefore(r.Leads[i].From):
+		r.Leads = slices.Insert(r.Leads, i, other).bounded()
+	case other.From.Before(r.Leads[i].From):
+		own := &r.Leads[i]
+		own.From, own.Resumes, own.Ahead = other.From, other.Resumes, max(own.Ahead, other.Ahead)
+	default:
+		return
+	}
+	r.version++
+}
+
+// Corrected returns about the real time of a stored reading of the clock. It changes only one that
+// is in the future because the clock was ahead.
+func (g *Guard) Corrected(stored time.Time) time.Time {
+	leads := g.Leads()
+	if len(leads) == 0 {
+		return stored
+	}
+	if now := g.Now(); stored.Sub(now) > largeStep {
+		return earlier(stored.Add(-leads[len(leads)-1].Ahead), now)
+	}
+	return stored
 }
 
 // clientOffset is how far a client's idea of the present may be ahead.

@@ -226,12 +226,7 @@ func (r *record) noteLead(wrong *skip, wasRight bool) {
 		if wrong != nil {
 			lead.From, lead.Resumes = earlier(from, wrong.To.Add(-wrong.Wrong)), wrong.To
 		}
-		if len(r.Leads) == maxEntries {
-			r.Leads[1] = Lead{From: earlier(r.Leads[0].From, r.Leads[1].From), To: r.Leads[1].To,
-				Ahead: max(r.Leads[0].Ahead, r.Leads[1].Ahead)}
-			r.Leads = r.Leads[1:]
-		}
-		r.Leads = append(r.Leads, lead)
+		r.Leads = append(r.Leads, lead).bounded()
 	case isOpen && wasRight && r.Leads[last].Resumes.IsZero(): // the clock was only behind
 		r.Leads = r.Leads[:last]
 	case isOpen:

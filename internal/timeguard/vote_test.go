@@ -103,3 +103,17 @@ func TestGuard_EndStartWithoutVotes(t *testing.T) {
 	m.wantNear("Now", m.Now(), 0)
 	m.wantNear("Settled", m.Settled(m.Now()), -day)
 }
+
+func TestGuard_ignoresAMajorityThatGoesBack(t *testing.T) {
+	for _, own := range []time.Duration{0, -3 * day} {
+		m := newMachine(t, timeguard.Options{InCluster: true, MaxOffset: time.Second})
+		m.hear(0, 0)
+		m.run(2 * hold)
+		m.offset = own
+		m.hear(-3*day, -3*day)
+		m.wantNear("Now", m.Now(), 0)
+		m.wantAlarms(timeguard.CodeWrong)
+		m.run(hold + time.Minute)
+		m.wantNear("Now after the hold", m.Now(), -3*day)
+	}
+}

@@ -61,7 +61,7 @@ func (s *server) shutDown(life context.Context, endLife func(), force <-chan str
 	}
 	what := s.stopWaitsFor.Load()
 	s.log.Error("server.shutdown_timeout has passed; abandoning the stop, so the next start will "+
-		"recover as after a crash", "waiting_for", what, "requests", s.api.InFlight())
+		"recover as after a crash", "waiting_for", what)
 	return fmt.Errorf("shutdown abandoned after %s while waiting for %s; check the disks and "+
 		"storages, or raise server.shutdown_timeout", limit, what)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -35,6 +36,7 @@ const (
 	flagExempt    = 1
 	flagDefiner   = 2
 	macBytes      = 16
+	maxLifetime   = 7 * 24 * time.Hour // that FILE_URL accepts
 )
 
 // Strict rejects stray bits in the last character, so that changing it always changes the token.
@@ -132,6 +134,10 @@ func (s *Signer) Verify(file, token string) (Link, error) {
 	if !s.opts.Now().Before(l.Expires) {
 		return Link{}, fault.New(fault.TokenExpired, "the file link expired at %s; get a new link "+
 			"with FILE_URL", l.Expires.UTC().Format(time.RFC3339))
+	}
+	if futuretime.IsAhead(l.Expires.Add(-maxLifetime), s.opts.Now()) {
+		return Link{}, fault.New(fault.TokenExpired, "the file link was made while the server's "+
+			"clock was ahead; get a new link with FILE_URL")
 	}
 	err = s.opts.Auth.Current(l.Creator)
 	if err == nil && l.Definer != "" {
