@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -83,4 +84,20 @@ func (s *Service) refuseUnknown(token string) error {
 		return errAwaitsRestore
 	}
 	return errToken
+}
+
+// refuseExpired returns the error for a refresh token that is signed, but has expired. A guest has
+// no other way in, so its client must not discard the token while the clock may be wrong.
+func (s *Service) refuseExpired(token string) error {
+	var c claims
+	if _, _, err := jwt.NewParser().ParseUnverified(token, &c); err != nil ||
+		!c.ExpiresAt.After(s.opts.Guard.Settled(s.opts.Now())) {
+		return errExpired
+	}
+	u, _, err := s.accounts.Account(ident.UserID(c.Subject))
+	if err != nil || u == nil || u.Guest == nil {
+		return cmp.Or(err, error(errExpired))
+	}
+	return fault.New(fault.IssuerUnavailable, "the token has expired by the server's clock, which "+
+		"has just stepped and may be wrong; keep the token, and try again later")
 }

@@ -224,6 +224,9 @@ func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 	if err == error(errToken) {
 		err = s.refuseUnknown(token)
 	}
+	if err == error(errExpired) {
+		err = s.refuseExpired(token)
+	}
 	if err != nil {
 		return Tokens{}, err
 	}

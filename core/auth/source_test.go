@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -109,4 +110,30 @@ func TestService_TokenOfAClockThatWasAheadHasExpired(t *testing.T) {
 	w.now = w.now.Add(-8 * time.Hour)
 	_, err = w.Verify(t.Context(), tokens.AccessToken)
 	wantCode(t, "after the correction", err, fault.TokenExpired)
+}
+
+func TestService_GuestKeepsItsTokenWhileTheClockMayBeWrong(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	guard, err := timeguard.New(timeguard.Options{Hold: time.Hour, Read: func() (time.Time, time.Duration) { return w.now, 0 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.with(t, auth.Options{Guard: guard})
+	tokens, err := w.Login(t.Context(), "root", "root-password")
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := w.now
+	w.now = began.Add(40 * 24 * time.Hour)
+	guard.Check()
+	_, err = w.Refresh(t.Context(), tokens.RefreshToken)
+	wantCode(t, "a user", err, fault.TokenExpired)
+	w.alter(t, "root", func(u *ddl.User) { u.Guest = new(ddl.Guest) })
+	_, err = w.Refresh(t.Context(), tokens.RefreshToken)
+	wantCode(t, "a guest", err, fault.IssuerUnavailable)
+	w.now = began
+	if _, err := w.Refresh(t.Context(), tokens.RefreshToken); err != nil {
+		t.Errorf("after the correction: %v", err)
+	}
 }
