@@ -58,6 +58,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	var f *fault.Error
 	if errors.As(err, &f) {
 		message = f.Message
+		for inner := f; errors.As(f.Err, &inner); { // their messages are a part of this one
+			f = inner
+		}
 		if cause := errors.Unwrap(f); cause != nil && !strings.Contains(message, cause.Error()) {
 			message += ": " + cause.Error()
 		}
