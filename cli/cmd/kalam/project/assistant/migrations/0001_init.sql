@@ -120,7 +120,7 @@ CREATE FLOW `app`.`answer` ON INSERT OF turns WHEN NEW.state = 'pending' DO (
   STEP reply GENERATE USING chat MESSAGES (
     WITH earlier AS ( -- the chat so far, except turns that failed without calling a tool
       SELECT t.id, SUM(500 + CHAR_LENGTH(CONCAT_WS('', question, answer, parts->'$[*].output'))
-        + IF(f.content_type LIKE 'text/%', f.size, IF(file IS NULL, 0, 8000)))
+        + IF(f.content_type REGEXP '^image/|/pdf$', 8000, COALESCE(f.size, 0)))
         OVER (ORDER BY t.id) AS size
       FROM turns t LEFT JOIN user_files f ON f.id = t.file
       WHERE chat = NEW.chat AND t.id < COALESCE(NEW.redoes, NEW.id)
