@@ -231,10 +231,11 @@ func (e *Engine) closeBy(deadline time.Time) error {
 	e.once.Do(func() {
 		ended, end := context.WithCancel(context.Background())
 		end()
+		// Without a majority, each of these may wait out cluster.quorum_timeout, so they overlap.
+		var stopping sync.WaitGroup
 		if e.InCluster() && e.audit != nil { // the other nodes may be stopping too
-			e.err = e.flushLastAudit(deadline)
+			stopping.Go(func() { e.err = e.flushLastAudit(deadline) })
 		}
-		e.closeWaitsFor.Store("flows and maintenance, which may be using a storage")
 		if e.stop != nil {
 			e.stop()
 		}
@@ -244,11 +245,13 @@ func (e *Engine) closeBy(deadline time.Time) error {
 		}
 		e.room.Close() // a write that waits for room would wait for ever
 		if f := e.Flows(); f != nil {
-			f.Close()
+			stopping.Go(f.Close)
 		}
 		if e.schedule != nil {
-			e.schedule.Close()
+			stopping.Go(e.schedule.Close)
 		}
+		e.closeWaitsFor.Store("flows and maintenance, which may be using a storage")
+		stopping.Wait()
 		e.closeBackups(deadline)
 		e.closeWaitsFor.Store("jobs and background work")
 		e.wg.Wait()
@@ -268,6 +271,7 @@ func (e *Engine) closeBy(deadline time.Time) error {
 			e.err = errors.Join(e.err, e.storages.Close())
 		}
 		if e.audit != nil {
+			e.closeWaitsFor.Store("the audit log")
 			e.err = errors.Join(e.err, e.flushLastAudit(deadline))
 		}
 		e.closeWaitsFor.Store("the store")

@@ -59,7 +59,6 @@ func shareUntil(deadline time.Time, share float64) (context.Context, context.Can
 
 // flushLastAudit saves the entries in a file if the other nodes don't respond in time.
 func (e *Engine) flushLastAudit(deadline time.Time) error {
-	e.closeWaitsFor.Store("the audit log")
 	ctx, cancel := shareUntil(deadline, 1.0/3)
 	defer cancel()
 	return e.audit.FlushLast(ctx)
