@@ -12,8 +12,35 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/client/clienttest"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
+
+func TestSocket_of_an_acting_client_follows_the_login(t *testing.T) {
+	t.Parallel()
+	s := clienttest.New(t)
+	c, err := client.New(client.Options{URL: s.URL, User: "root", Password: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	acting, err := c.Acting("cleo", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer acting.Close()
+	for _, user := range []*client.Client{acting, c} { // each ends up with another expired token
+		if _, err := user.Login(soon(t)); err != nil {
+			t.Fatal(err)
+		}
+		s.ExpireTokens()
+	}
+	socket, err := acting.Socket(soon(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = socket.Close()
+}
 
 func TestCheckUser_requests_follow_the_provider(t *testing.T) {
 	t.Parallel()

@@ -25,6 +25,10 @@ type Socket struct {
 
 // Socket opens a WebSocket as the Client's user. The caller must close it.
 func (c *Client) Socket(ctx context.Context) (*Socket, error) {
+	// As for a request, ask the TokenSource first: it may have replaced the stored token.
+	if _, err := c.auth.epochOf(ctx); err != nil {
+		return nil, err
+	}
 	conn, _, err := c.dial(ctx, wire.PathWS, c.socketHint())
 	if err != nil {
 		return nil, err

@@ -39,6 +39,8 @@ func (s *subscriber) run(ctx context.Context) error {
 			return nil
 		case fault.Is(err, fault.SubscriptionLimit) && failures < maxRefusals:
 			// the server may not know yet that the connection before is gone
+		case opened && fault.Is(err, fault.TokenExpired):
+			failures = 0 // the next socket gets a new token, or cannot be opened
 		case !fault.From(err).Code.Info().Retryable:
 			return err
 		case opened:

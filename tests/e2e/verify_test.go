@@ -48,6 +48,23 @@ func TestVerify_findsNoFault(t *testing.T) {
 	}
 }
 
+func TestVerify_outlastsItsToken(t *testing.T) {
+	t.Parallel()
+	s := testkit.Start(t, "KALAMDB_AUTH_ACCESS_TTL=2s")
+	c, err := client.New(client.Options{URL: s.URL, User: blackbox.RootUser, Password: blackbox.RootPassword})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	r, err := verify.Run(t.Context(), verify.Options{Client: c, Duration: 6 * time.Second, Users: 2, Subscribers: 2, Rate: 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !r.OK() || r.Events == 0 {
+		t.Errorf("there are faults, or no events: %+v", r)
+	}
+}
+
 // The command does the same on a server that runs already.
 func TestVerify_command(t *testing.T) {
 	t.Parallel()
