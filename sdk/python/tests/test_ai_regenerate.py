@@ -320,3 +320,35 @@ async def test_an_unfinished_call_that_may_have_run_stays(
     delta: Chunk = {"type": "tool-input-delta", "toolCallId": "m", "inputTextDelta": text}
     await regenerate(answered, [{"type": "tool-input-start", **call}, delta, FAILURE])
     assert [part["errorText"] for part in answered.messages()[1]["parts"]] == [INTERRUPTED]
+
+
+MAIL: Chunk = {"type": "tool-input-available", "toolCallId": "m", "toolName": "mail", "input": {}}
+
+
+@pytest.mark.parametrize(
+    "chunks",
+    [
+        [{**MAIL, "type": "tool-input-error", "errorText": "invalid", "dynamic": True}],
+        [MAIL, {"type": "tool-approval-request", "toolCallId": "m", "approvalId": "a"}, FAILURE],
+    ],
+)
+async def test_a_call_that_has_not_run_keeps_the_old_answer(
+    answered: Chat, chunks: list[Chunk]
+) -> None:
+    await regenerate(answered, chunks)
+    await assert_kept(answered)
+
+
+async def test_an_interrupted_stream_keeps_the_old_answer(answered: Chat) -> None:
+    await regenerate(answered, [*say("cut"), {"type": "finish", "finishReason": "interrupted"}])
+    assert "'interrupted'" in str(answered.errors.pop())
+    await assert_kept(answered)
+
+
+async def test_a_message_during_the_input_of_a_call_keeps_the_old_answer(answered: Chat) -> None:
+    start: Chunk = {"type": "tool-input-start", "toolCallId": "m", "toolName": "mail"}
+    delta: Chunk = {"type": "tool-input-delta", "toolCallId": "m", "inputTextDelta": '{"a'}
+    answer = await answered.post(Script(start, delta, *say("half")), question("q"), **REGENERATE)
+    await answered.shows("half")
+    await assert_kept(answered)
+    await answered.wait(answer)

@@ -95,7 +95,8 @@ test("a regenerate in an AI SDK chat", async (t) => {
   });
 
   await t.test("is not needed to notice a stream that was cut in a text", async (t) => {
-    for (const [finishReason, status] of [["other", "error"], ["error", "error"], ["length", "done"], [undefined, "done"]]) {
+    for (const [finishReason, status] of [["other", "error"], ["error", "error"], ["interrupted", "error"],
+      ["length", "done"], [undefined, "done"]]) {
       const a = chunksApp(t, server);
       await a.turn(request(question("q")), [...say("cut"), { ...finish, finishReason }]);
       assert.deepEqual([(await a.rows())[1].status, texts(await a.messages())], [status, ["q", "cut"]]);
@@ -143,10 +144,27 @@ test("a regenerate in an AI SDK chat", async (t) => {
     assert.deepEqual(await tab.stored(), ["q", "old", "more", ""]);
   });
 
+  await t.test("keeps the old answer if a message interrupts the input of a call", async (t) => {
+    const a = app(t, server, payments());
+    const tab = a.device({ watch: true });
+    await tab.turn("q", "old");
+    void tab.chat.regenerate();
+    (await a.nextCall()).emit(...fragment);
+    await until(() => toolParts(tab.chat.messages)[0]?.input, "some input");
+    await a.post(request(question("more")));
+    const call = await a.nextCall();
+    call.finish("next");
+    await a.finished();
+    assert.deepEqual(call.seen, ["q", "old", "more"]);
+  });
+
   await t.test("stays only if its unfinished call may have run", async (t) => {
     const start = { ...mail, type: "tool-input-start", input: undefined };
     const input = (inputTextDelta) => ({ type: "tool-input-delta", toolCallId: "m", inputTextDelta });
-    for (const chunks of [[start, input('{"a'), failure], [{ ...mail, type: "tool-input-error", input: '{"a', errorText: "invalid" }, finish]]) {
+    const invalid = { ...mail, type: "tool-input-error", input: '{"a', errorText: "invalid" };
+    const approval = { type: "tool-approval-request", toolCallId: "m", approvalId: "a" };
+    // A dynamic tool's part keeps an invalid input as `input`, as all parts do in AI SDK 7.
+    for (const chunks of [[start, input('{"a'), failure], [invalid, finish], [{ ...invalid, dynamic: true }, finish], [mail, approval, failure]]) {
       const a = await answered(t);
       await a.turn(regenerate(), chunks);
       await assertKept(a);

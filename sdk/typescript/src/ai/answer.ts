@@ -216,6 +216,7 @@ class AnswerWriter {
     const reason = this.finishReason;
     if (this.turn.isAttempt && reason === "content-filter") this.end("error", filteredText);
     if (this.turn.isAttempt && reason === "length" && !this.turn.replacesIncomplete) this.end("error", tooLongText);
+    if (reason === "interrupted") throw new Error("the provider's stream broke off before the end of the answer");
     const isUnconfirmed = reason === "other" || reason === "unknown";
     if (reason === "error" || (isUnconfirmed && (this.openParts > 0 || this.turn.isAttempt))) {
       throw new Error(`the model's stream ended with the finish reason "${reason}", so the answer may be cut; ` +
@@ -341,7 +342,7 @@ class AnswerWriter {
     // A failed append may still have been applied. Readers then build the message from the chunks.
     if (!this.appendFailed) {
       try {
-        const conclusion = turn.isAttempt ? concludeAttempt(table, turn.position, message) : [];
+        const conclusion = turn.isAttempt ? concludeAttempt(table, turn.position, message, this.written) : [];
         await table.db.transaction([setMessage, setStatus, ...conclusion], table.options);
         return;
       } catch (error) {

@@ -3,8 +3,8 @@
 // See docs/format/ai-sdk.md.
 import type { UIMessage } from "ai";
 import type { Statement } from "../requests.js";
-import { isEmptyAnswer, messageOf } from "./messages.js";
-import { isCompleteCall } from "./state.js";
+import { isEmptyAnswer, messageOf, parseChunks } from "./messages.js";
+import { completeCalls, mayHaveRun } from "./state.js";
 import { inChatOrder, type ChatTable, type LastRow, type MessageRow } from "./table.js";
 
 /** The text before a message that is set aside. To a reader of release 0.5, the whole is an empty answer. */
@@ -45,16 +45,22 @@ export function isIncompleteAnswer([row, ...later]: MessageRow[]): boolean {
     (row!.status !== "done" || /^(?=.*"type":"finish").*"finishReason":"length"/m.test(row!.chunks));
 }
 
-/** Reports whether a message has text, a file or a tool call. Data is an answer only if no model has begun one. */
-function hasOutput({ parts }: UIMessage): boolean {
+/** Reports whether an attempt has text, a file or a tool call, and whether a tool may have run. */
+function outcomeOf(message: UIMessage, chunks: string): { hasOutput: boolean; hasActed: boolean } {
+  const { parts } = message;
+  const calls = completeCalls(message, parseChunks(chunks));
+  // Data is an answer only if no model has begun one.
   const isOnlyData = parts.length > 0 && parts.every((part) => part.type.startsWith("data-"));
-  return isOnlyData || parts.some((part) => part.type === "text" ? hasContent(part.text) : part.type === "file" || isCompleteCall(part));
+  return {
+    hasOutput: isOnlyData || calls.length > 0 || parts.some((part) => part.type === "text" ? hasContent(part.text) : part.type === "file"),
+    hasActed: calls.some(mayHaveRun),
+  };
 }
 
 async function hasFailed(attempt: MessageRow): Promise<boolean> {
   if (attempt.status === "streaming") return false;
-  const message = await messageOf(attempt);
-  return !message.parts.some(isCompleteCall) && (attempt.status !== "done" || !hasOutput(message));
+  const { hasOutput, hasActed } = outcomeOf(await messageOf(attempt), attempt.chunks);
+  return !hasActed && (attempt.status !== "done" || !hasOutput);
 }
 
 /** Returns the rows that make up the chat. Of each regenerate, these are either the old rows or the attempt. */
@@ -76,7 +82,8 @@ export async function adoptedAttempt(rows: MessageRow[], shownIds: Set<string>, 
   const message = await messageOf(last);
   // If the attempt has reused an id, the page may be showing the old answer.
   const old = await Promise.all(rows.map(unwrapped).filter((row) => row.replacedBy === last.position).map((row) => messageOf(row)));
-  return hasOutput(message) && shownIds.has(message.id) && !old.some((m) => m.id === message.id) ? last : undefined;
+  const isShown = shownIds.has(message.id) && !old.some((m) => m.id === message.id);
+  return isShown && outcomeOf(message, last.chunks).hasOutput ? last : undefined;
 }
 
 /** Returns the rows for a reader that can't wait for a timeout. An attempt whose writer is silent counts as failed. */
@@ -130,10 +137,11 @@ export function deleteAside(table: ChatTable, attempt: number): Statement {
 }
 
 /** Returns the statements that follow the end of an attempt. They use the stored status, which a device may have set. */
-export function concludeAttempt(table: ChatTable, attempt: number, message: UIMessage): Statement[] {
-  if (!hasOutput(message)) return [];
+export function concludeAttempt(table: ChatTable, attempt: number, message: UIMessage, chunks: string): Statement[] {
+  const { hasOutput, hasActed } = outcomeOf(message, chunks);
+  if (!hasOutput) return [];
   const deletion = deleteAside(table, attempt);
-  const succeeded = message.parts.some(isCompleteCall) ? "" : " AND a.status = 'done'";
+  const succeeded = hasActed ? "" : " AND a.status = 'done'";
   return [{ ...deletion,
     sql: `${deletion.sql} AND EXISTS (SELECT 1 FROM ${table.name} a WHERE a.chat_id = $1 AND a.position = ${attempt}${succeeded})` }];
 }

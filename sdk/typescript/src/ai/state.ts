@@ -35,11 +35,17 @@ function callState(part: ToolPart): CallState {
   return part.state === "output-available" && part.preliminary ? "preliminary" : part.state;
 }
 
-/** Reports whether a part is a tool call, other than one whose input was incomplete or invalid. */
-export function isCompleteCall(part: UIMessage["parts"][number]): boolean {
-  if (!isToolUIPart(part)) return false;
-  if (part.state !== "output-error") return true;
-  return part.errorText !== incompleteText && !(part.input === undefined && "rawInput" in part && part.rawInput !== undefined);
+/** Returns the calls of a message, other than those whose input was incomplete or invalid. Only its chunks show the latter. */
+export function completeCalls(message: UIMessage, chunks: UIMessageChunk[]): ToolPart[] {
+  const invalid = new Set(chunks.flatMap((chunk) => chunk.type === "tool-input-error" ? [chunk.toolCallId] : []));
+  // Some providers use the same ids in each step.
+  for (const chunk of chunks) if (chunk.type === "tool-input-available") invalid.delete(chunk.toolCallId);
+  return message.parts.filter(isToolUIPart).filter((part) => part.errorText !== incompleteText && !invalid.has(part.toolCallId));
+}
+
+/** Reports whether a complete call may have run. An automatic approval doesn't wait for the user. */
+export function mayHaveRun(call: ToolPart): boolean {
+  return call.state === "approval-requested" ? "isAutomatic" in call.approval : call.errorText !== notRunText;
 }
 
 /** Returns the calls that were approved or denied, and have no result yet. */

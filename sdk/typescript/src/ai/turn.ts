@@ -6,6 +6,7 @@ import type { Statement } from "../requests.js";
 import type { Param } from "../values.js";
 import { hashesIn, withoutLinks, type ChatFiles } from "./files.js";
 import { windowStart } from "./history.js";
+import { awaitStoppedWriter } from "./inputs.js";
 import { isEmptyAnswer, messageOf, withAuthor } from "./messages.js";
 import { planRequest, Refusal, stubPart, type ChatRequest, type Plan } from "./plan.js";
 import { withoutRefusedFiles } from "./refused-files.js";
@@ -130,6 +131,7 @@ async function tryTurn(
   if (!planned) return undefined;
   const { plan, skipped, allRows, rows, stored, start } = planned;
   const last = allRows.at(-1);
+  if (last && await awaitStoppedWriter(table, last)) return undefined;
   await validate(last ? plan.added : request.messages, caller !== undefined);
   if (plan.base && last && rows.at(-1)?.author !== caller) {
     throw new Refusal(403, "only the member who asked can approve a tool, supply its result or continue the answer");

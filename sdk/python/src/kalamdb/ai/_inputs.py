@@ -4,9 +4,18 @@ Only a living writer can tell that such a call has not run: the row may lack the
 readers must assume that it has.
 """
 
+import time
+
+from kalamdb._values import Row
 from kalamdb.ai._json import decode
 from kalamdb.ai._reducer import Chunk
 from kalamdb.ai._state import INCOMPLETE
+from kalamdb.ai._stored import chunks_of
+from kalamdb.ai._table import ChatTable
+
+# How long a request waits for the writer of a stopped answer, which notices the stop sooner.
+_WRITER_WAIT = 1.0
+_WRITER_POLL = 0.05
 
 
 class StreamingInputs:
@@ -42,6 +51,24 @@ class StreamingInputs:
             for call_id, text in self._texts.items()
             if _is_fragment(text)
         ]
+
+
+def await_stopped_writer(table: ChatTable, row: Row) -> bool:
+    """Wait briefly for the writer of an answer that was stopped within the input of a call.
+
+    It records that the call has not run. Return whether the row has changed.
+    """
+    if row["status"] != "stopped" or row["message"] is not None:
+        return False
+    inputs = StreamingInputs()
+    for chunk in chunks_of(row):
+        inputs.observe(chunk)
+    deadline = time.monotonic() + (_WRITER_WAIT if inputs.not_run_chunks() else 0)
+    while time.monotonic() < deadline:
+        time.sleep(_WRITER_POLL)
+        if not table.query("SELECT id", "AND id = $2 AND message IS NULL", row["id"]):
+            return True
+    return False
 
 
 def _is_fragment(text: str) -> bool:

@@ -8,9 +8,9 @@ import re
 from collections.abc import Iterator
 
 from kalamdb._values import Row
-from kalamdb.ai._reducer import Message
-from kalamdb.ai._state import is_complete_call, is_empty_answer
-from kalamdb.ai._stored import message_of
+from kalamdb.ai._reducer import Chunk, Message, Part
+from kalamdb.ai._state import complete_calls, is_empty_answer, may_have_run
+from kalamdb.ai._stored import chunks_of, message_of
 from kalamdb.ai._table import ChatTable, Statement
 
 _CUT_BY_LENGTH = re.compile(r'^(?=.*"type":"finish").*"finishReason":"length"', re.MULTILINE)
@@ -50,24 +50,21 @@ def is_incomplete_answer(rows: list[Row]) -> bool:
     return rows[0]["status"] != "done" or bool(_CUT_BY_LENGTH.search(rows[0]["chunks"]))
 
 
-def _has_output(message: Message) -> bool:
+def _has_output(message: Message, calls: list[Part]) -> bool:
     """Report whether it has text, a file or a call. Data counts only if no model has begun."""
     parts = message["parts"]
     is_only_data = bool(parts) and all(part["type"].startswith("data-") for part in parts)
-    return is_only_data or any(
-        has_content(part["text"])
-        if part["type"] == "text"
-        else part["type"] == "file" or is_complete_call(part)
-        for part in parts
-    )
+    has_text = any(part["type"] == "text" and has_content(part["text"]) for part in parts)
+    return is_only_data or has_text or bool(calls) or any(part["type"] == "file" for part in parts)
 
 
 def _has_failed(attempt: Row) -> bool:
     if attempt["status"] == "streaming":
         return False
     message = message_of(attempt, gone_on=False)
-    has_call = any(map(is_complete_call, message["parts"]))
-    return not has_call and (attempt["status"] != "done" or not _has_output(message))
+    calls = complete_calls(message, chunks_of(attempt))
+    has_acted = any(map(may_have_run, calls))
+    return not has_acted and (attempt["status"] != "done" or not _has_output(message, calls))
 
 
 def adopted_attempt(rows: list[Row], shown_ids: set[str], author: str | None) -> Row | None:
@@ -84,7 +81,8 @@ def adopted_attempt(rows: list[Row], shown_ids: set[str], author: str | None) ->
     # If the attempt has reused an id, the page may be showing the old answer.
     old = (row for row in map(unwrapped, rows) if row.get("replaced_by") == last["position"])
     old_ids = {message_of(row, gone_on=True)["id"] for row in old}
-    return last if _has_output(message) and message["id"] in shown_ids - old_ids else None
+    has_output = _has_output(message, complete_calls(message, chunks_of(last)))
+    return last if has_output and message["id"] in shown_ids - old_ids else None
 
 
 def visible_rows(stored: list[Row], adopted: Row | None) -> list[Row]:
@@ -136,10 +134,13 @@ def delete_aside(table: ChatTable, attempt: int) -> Statement:
     return _on_aside(table, f"DELETE FROM {table.name}", attempt)
 
 
-def conclude_attempt(table: ChatTable, attempt: int, message: Message) -> Iterator[Statement]:
+def conclude_attempt(
+    table: ChatTable, attempt: int, message: Message, chunks: list[Chunk]
+) -> Iterator[Statement]:
     """Yield what follows an attempt's end. It uses the stored status, which a device may set."""
-    if _has_output(message):
+    calls = complete_calls(message, chunks)
+    if _has_output(message, calls):
         sql, params = delete_aside(table, attempt)
         row = f"SELECT 1 FROM {table.name} a WHERE a.chat_id = $1 AND a.position = {attempt}"
-        succeeded = "" if any(map(is_complete_call, message["parts"])) else " AND a.status = 'done'"
+        succeeded = "" if any(map(may_have_run, calls)) else " AND a.status = 'done'"
         yield f"{sql} AND EXISTS ({row}{succeeded})", params

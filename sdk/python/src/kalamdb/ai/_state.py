@@ -41,11 +41,23 @@ def _without(part: Part, *names: str) -> Part:
     return {name: value for name, value in part.items() if name not in names}
 
 
-def is_complete_call(part: Part) -> bool:
-    """Report whether a part is a tool call, other than one with an incomplete or invalid input."""
-    if not is_call(part) or part.get("state") != "output-error":
-        return is_call(part)
-    return part.get("errorText") != INCOMPLETE and ("input" in part or "rawInput" not in part)
+def complete_calls(message: Message, chunks: list[Chunk]) -> list[Part]:
+    """Return the calls, other than those whose input was incomplete or, by the chunks, invalid."""
+
+    def ids(kind: str) -> set[object]:
+        return {chunk.get("toolCallId") for chunk in chunks if chunk.get("type") == kind}
+
+    # Some providers use the same ids in each step.
+    invalid = ids("tool-input-error") - ids("tool-input-available")
+    calls = filter(is_call, message["parts"])
+    return [c for c in calls if c.get("errorText") != INCOMPLETE and c["toolCallId"] not in invalid]
+
+
+def may_have_run(call: Part) -> bool:
+    """Report whether a complete call may have run. An automatic approval doesn't wait."""
+    if call.get("state") == "approval-requested":
+        return "isAutomatic" in _approval(call)
+    return call.get("errorText") != NOT_RUN
 
 
 def with_tool_results(stored: Message, local: Message | None) -> Message:

@@ -15,7 +15,7 @@ from operator import xor
 from kalamdb._values import Row
 from kalamdb.ai._cache import route_cache
 from kalamdb.ai._json import decode
-from kalamdb.ai._reducer import Message, Reducer
+from kalamdb.ai._reducer import Chunk, Message, Reducer
 from kalamdb.ai._state import close_calls, finished, with_author
 from kalamdb.ai._table import ChatTable
 
@@ -114,6 +114,15 @@ class StoredChat:
         self._table.apply((f"{sql} AND {_VERSION} = $4", [*params, int(row["version"])]))
 
 
+def chunks_of(row: Row) -> list[Chunk]:
+    """Return the chunks of an answer's row."""
+    chunks = []
+    with suppress(ValueError):  # every reader ends at an invalid chunk
+        for line in filter(None, row["chunks"].split("\n")):
+            chunks.append(decode(line))
+    return chunks
+
+
 def message_of(row: Row, gone_on: bool) -> Message:
     """Return a row's message. For an unfinished answer, that is the part written so far."""
     status = row["status"]
@@ -122,8 +131,8 @@ def message_of(row: Row, gone_on: bool) -> Message:
     else:
         reducer = Reducer(decode(row["base"]))
         with suppress(ValueError):  # every reader ends at an invalid chunk
-            for line in filter(None, row["chunks"].split("\n")):
-                reducer.apply(decode(line))
+            for chunk in chunks_of(row):
+                reducer.apply(chunk)
         message = (
             reducer.message() if status == "streaming" else finished(reducer.message(), status)
         )

@@ -8,6 +8,7 @@ from kalamdb._errors import KalamError
 from kalamdb._values import Row
 from kalamdb.ai._files import ChatFiles, hashes_in, without_links
 from kalamdb.ai._history import window_start
+from kalamdb.ai._inputs import await_stopped_writer
 from kalamdb.ai._json import encode
 from kalamdb.ai._options import Options
 from kalamdb.ai._plan import Plan, plan_request
@@ -140,6 +141,8 @@ def _try_turn(
         return None
     plan, rows, author = planned.plan, planned.rows, table.author
     last = planned.all_rows[-1] if planned.all_rows else None
+    if last and await_stopped_writer(table, last):
+        return None
     check_new_messages(plan.added if last else request.messages, author is not None)
 
     def store_files(message: Message) -> Message:

@@ -67,6 +67,7 @@ class Writer:
         self._changed = threading.Condition()  # guards the fields below
         self._reducer = Reducer(decode(self._base_json))
         self._inputs = StreamingInputs()
+        self._input_ends: list[Chunk] = []  # without the inputs
         self._status = "streaming"
         self._error_text: str | None = None
         self._pending: list[str] = []
@@ -147,6 +148,8 @@ class Writer:
                 raise AnswerEnded
             self._reducer.apply(decode(line))  # a copy, because the application may reuse its dict
             self._inputs.observe(chunk)
+            if chunk["type"] in ("tool-input-available", "tool-input-error"):
+                self._input_ends.append({"type": chunk["type"], "toolCallId": chunk["toolCallId"]})
             if chunk["type"] == "start" and not self._has_start:
                 self._has_start = True
                 if message_id and not self._turn.base["parts"]:
@@ -256,7 +259,7 @@ class Writer:
         # fails an answer only if a part was cut too, or if the answer would replace another.
         if self._finish_reason in ("other", "unknown"):
             return self._open_parts > 0 or self._turn.is_attempt
-        return self._finish_reason == "error"
+        return self._finish_reason in ("error", "interrupted")
 
     def _fail(self, error: BaseException) -> None:
         # The error's message is not stored, because it may contain secrets.
@@ -281,7 +284,9 @@ class Writer:
             # A later regenerate may have set the message aside already.
             statements = [(f"{sql} AND message IS NULL", params), set_status]
             if self._turn.is_attempt:
-                statements += conclude_attempt(table, self._turn.position, message)
+                statements += conclude_attempt(
+                    table, self._turn.position, message, self._input_ends
+                )
             try:
                 table.db.transaction(statements)
                 return
