@@ -31,6 +31,7 @@ type logDisk struct {
 	space   *store.Disk // may be nil
 	health  *diskhealth.Monitor
 	blocked chan struct{} // closed once a goroutine is blocked for ever
+	cause   error         // is set before blocked is closed
 	once    sync.Once
 }
 
@@ -50,7 +51,15 @@ func diskOf(name string) *logDisk {
 // halt fails the store, and never returns.
 func (d *logDisk) halt(verb, name string, err error) {
 	d.health.Fail(store.EngineFault(err, false, fmt.Sprintf("%s %s of the Raft log", verb, name)))
-	d.once.Do(func() { close(d.blocked) })
+	d.block(d.health.Err())
+}
+
+// block keeps a goroutine of dragonboat from going on, and never returns.
+func (d *logDisk) block(cause error) {
+	d.once.Do(func() {
+		d.cause = cause
+		close(d.blocked)
+	})
 	select {}
 }
 
@@ -80,7 +89,7 @@ func (d *logDisk) unlessHalted(f func() error) error {
 	case err := <-done:
 		return err
 	case <-d.blocked:
-		return fault.From(d.health.Err())
+		return fault.From(d.cause)
 	}
 }
 
@@ -130,8 +139,9 @@ func (m monitoredFiles) Rename(old, name string) error {
 
 func monitor(name string, open func() (vfs.File, error)) (vfs.File, error) {
 	for d := diskOf(name); d != nil; {
+		end := d.health.Begin("creation", name)
 		f, err := open()
-		if err == nil {
+		if end(); err == nil {
 			return &monitoredFile{f, d, name}, nil
 		}
 		if d.failed("open", name, err) != nil {

@@ -154,7 +154,7 @@ func (r *Log) tryCutTo(ctx context.Context, g *group, index uint64) error {
 		first, _ := g.logRange()
 		return first > index
 	}
-	_, err := r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
+	_, err := g.snapshot(ctx, dragonboat.SnapshotOption{
 		OverrideCompactionOverhead: true, CompactionIndex: index,
 	})
 	if err != nil && (!errors.Is(err, dragonboat.ErrRejected) || !isCut()) {

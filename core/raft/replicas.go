@@ -262,7 +262,7 @@ func (r *Log) finishInherited(ctx context.Context, g *group) error {
 
 // cutAll takes a snapshot, and waits until the entries before it are truncated.
 func (g *group) cutAll(ctx context.Context) error {
-	_, err := g.r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
+	_, err := g.snapshot(ctx, dragonboat.SnapshotOption{
 		OverrideCompactionOverhead: true,
 	})
 	if err != nil {

@@ -19,6 +19,10 @@ type machineState struct {
 	cutting atomic.Bool   // a truncation is in progress
 	count   atomic.Uint64 // entries applied since the last truncation
 
+	// snapshotDue is set from the request for a snapshot until one has been completed. That may be
+	// longer than cutting, because dragonboat goes on after a request has timed out.
+	snapshotDue atomic.Bool
+
 	sending   atomic.Int32              // snapshots being sent to other replicas
 	keepUntil atomic.Pointer[time.Time] // no automatic truncation before this; see keepLog
 }
@@ -77,7 +81,7 @@ func (m stateMachine) Update(all []statemachine.Entry) ([]statemachine.Entry, er
 }
 
 // stall blocks Update after the node has failed, so that dragonboat does not count the entries as
-// applied. It may return when the Log closes, because a failed node takes no more snapshots.
+// applied. It may return when the Log closes, because Sync lets no snapshot follow.
 func (m stateMachine) stall(list []statemachine.Entry) ([]statemachine.Entry, error) {
 	<-m.g.r.closing
 	return list, nil
@@ -89,9 +93,12 @@ func (stateMachine) Lookup(any) (any, error) {
 		"lookups through Raft are not supported; read from the store")
 }
 
-// Sync makes the applied entries durable. If the node has failed, it blocks until the Log
-// closes and then returns nil, since an error would crash the process. That is harmless:
-// dragonboat then relies on Sync only for an installed snapshot, which is already durable.
+// Sync makes the applied entries durable. It returns no error, since that would crash the process.
+//
+// On a failed node it never returns if a snapshot is due: dragonboat would record the snapshot and
+// remove entries that the store lacks, and the node could not start again. Otherwise it blocks
+// until the Log closes. That is harmless: dragonboat then relies on Sync only for an installed
+// snapshot, which is already durable.
 func (m stateMachine) Sync() error {
 	r := m.g.r
 	if r.failed.Load() == nil {
@@ -100,6 +107,9 @@ func (m stateMachine) Sync() error {
 			return nil
 		}
 		r.fail(err)
+	}
+	if m.g.snapshotDue.Load() {
+		r.disk.block(r.failed.Load())
 	}
 	<-r.closing
 	return nil

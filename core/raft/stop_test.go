@@ -2,15 +2,24 @@ package raft_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lni/dragonboat/v4/statemachine"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // TestRaft_AStopWhileInstalling stops a replica in the middle of a snapshot. A worker of the
@@ -41,6 +50,61 @@ func TestRaft_AStopWhileInstalling(t *testing.T) {
 	if took := (<-ended).Sub(stopped); took < 500*time.Millisecond {
 		t.Errorf("the library hears of it %v after the stop", took)
 	}
+}
+
+// unsyncable is an engine whose Sync can be made to fail.
+type unsyncable struct {
+	store.Engine
+	broken atomic.Bool
+}
+
+func (u *unsyncable) Sync() error {
+	if u.broken.Load() {
+		return io.ErrShortWrite
+	}
+	return u.Engine.Sync()
+}
+
+// A snapshot would claim entries that the store may lose, and the node could not start again.
+func TestRaft_NoSnapshotAfterAFailedSync(t *testing.T) {
+	t.Parallel()
+	const childVariable = "KALAM_TEST_RAFT_CHILD"
+	if os.Getenv(childVariable) == "" { // the node leaves goroutines behind, so it gets its own process
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+		child.Env = append(os.Environ(), childVariable+"=1", "TMPDIR="+t.TempDir())
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
+	c := newCluster(t, 1)
+	engine := &unsyncable{Engine: newLossy(t)}
+	var dir string
+	c.engine = func(ident.NodeID) store.Engine { return engine }
+	c.options = func(o *raft.Options) { dir = o.Dir }
+	n := c.start(1, c.members)
+	delete(c.nodes, n.id) // it is closed here
+	check(t, n.propose(fenceOf(c, 1)).Err)
+	engine.broken.Store(true)
+	ctx, cancel := context.WithCancel(t.Context())
+	var cut sync.WaitGroup
+	cut.Go(func() { _, _ = n.log.Cut(ctx, 1, 0) })
+	testkit.Eventually(t, "the node has failed", func() bool { return !n.log.Holds(1) })
+	cancel()
+	cut.Wait()
+	if err := n.log.Close(); !errors.Is(err, io.ErrShortWrite) {
+		t.Errorf("Close: %v", err)
+	}
+	check(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(path) == ".gbsnap" {
+			t.Errorf("the snapshot %s was saved", path)
+		}
+		return err
+	}))
+	if t.Failed() {
+		os.Exit(1)
+	}
+	os.Exit(0) // ahead of the check for goroutines
 }
 
 // TestRaft_SyncOfANodeThatFailed has the library sync a node whose store takes no writes, while

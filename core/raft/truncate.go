@@ -29,7 +29,7 @@ func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cu
 	defer cancel()
 	first, _ := g.logRange()
 	entries, size := g.count.Load(), g.size.Load()
-	index, err := r.host.SyncRequestSnapshot(ctx, raftShard(s), dragonboat.SnapshotOption{
+	index, err := g.snapshot(ctx, dragonboat.SnapshotOption{
 		OverrideCompactionOverhead: true, CompactionOverhead: keep,
 	})
 	switch {
@@ -50,6 +50,16 @@ func (r *Log) Cut(ctx context.Context, s ident.ShardID, keep uint64) (replica.Cu
 	return c, nil
 }
 
+// snapshot has dragonboat take a snapshot, and returns its index. REQUIRES: g.cutting is set.
+func (g *group) snapshot(ctx context.Context, o dragonboat.SnapshotOption) (uint64, error) {
+	g.snapshotDue.Store(true)
+	index, err := g.r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), o)
+	if err == nil {
+		g.snapshotDue.Store(false)
+	}
+	return index, err
+}
+
 // cutLog truncates the log in the background once it has grown enough. Half of the
 // entries stay, so that a replica that was briefly offline needs no snapshot.
 func (g *group) cutLog() {
@@ -62,6 +72,7 @@ func (g *group) cutLog() {
 	}
 	begun := g.r.goUnlessClosed(func() {
 		defer g.cutting.Store(false)
+		g.snapshotDue.Store(true)
 		rs, err := g.r.host.RequestSnapshot(raftShard(g.shard), dragonboat.SnapshotOption{
 			OverrideCompactionOverhead: true, CompactionOverhead: entries / 2,
 		}, g.r.opts.Timeout)
@@ -71,6 +82,7 @@ func (g *group) cutLog() {
 		select {
 		case result := <-rs.AppliedC():
 			if result.Completed() {
+				g.snapshotDue.Store(false)
 				g.count.Add(-entries)
 				g.size.Add(-size)
 			}
