@@ -99,7 +99,7 @@ func (m *Manager) giveUp(ctx context.Context, r Record, why error) error {
 	return m.store.Put(ctx, r)
 }
 
-// goOn puts a job of an earlier process into the queue.
+// goOn puts a stored job into the queue, unless it has an actor.
 func (m *Manager) goOn(ctx context.Context, kind Kind, r Record) error {
 	if r.State != Queued {
 		r.State = Queued
@@ -111,6 +111,10 @@ func (m *Manager) goOn(ctx context.Context, kind Kind, r Record) error {
 	a := newActor(m, kind, r)
 	a.stored = true
 	m.mu.Lock()
+	if m.actors[r.ID] != nil {
+		m.mu.Unlock()
+		return nil
+	}
 	m.actors[r.ID] = a
 	m.enqueueLocked(a)
 	m.mu.Unlock()

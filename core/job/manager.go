@@ -123,6 +123,8 @@ type Manager struct {
 	running int
 	idle    chan struct{}          // closed when running comes to 0; nil when nobody waits
 	unsaved map[ident.JobID]Record // ends that could not be stored yet
+
+	lateStarts int // see lateStart
 }
 
 // Open returns a Manager that takes up the jobs of store which had not ended.
@@ -226,6 +228,7 @@ func (m *Manager) StartIn(ctx context.Context, s Store, r Request) (Record, erro
 	if err := s.Put(ctx, rec); err != nil {
 		m.leave(a)
 		m.forgetActor(a)
+		m.watchForLateStart(a, err)
 		return Record{}, err
 	}
 	m.mu.Lock()

@@ -174,6 +174,6 @@ func (m *Manager) Rest() error {
 	defer m.mu.Unlock()
 	m.actors, m.owners = make(map[ident.JobID]*actor), make(map[key]*actor)
 	m.unsaved = make(map[ident.JobID]Record)
-	m.queue, m.running, m.idle = nil, 0, nil
+	m.queue, m.running, m.idle, m.lateStarts = nil, 0, nil, 0
 	return err
 }
