@@ -116,7 +116,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		s.watchers.Go(func() { secure.keep(life, opened) })
 	}
 	if err := s.open(opts, ctx.Done()); err != nil {
-		return errors.Join(err, s.shutDown(life, end, opts.Force), ignoreClosed(<-served))
+		return errors.Join(err, s.shutDown(life, end, opts.Force, served))
 	}
 	close(opened)
 	if opts.Serving != nil {
@@ -147,7 +147,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 			log.Error("the server can't continue and is stopping", "error", failed)
 		}
 	}
-	return errors.Join(failed, s.shutDown(life, end, opts.Force), ignoreClosed(<-served))
+	return errors.Join(failed, s.shutDown(life, end, opts.Force, served))
 }
 
 func ignoreClosed(err error) error {

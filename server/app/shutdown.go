@@ -20,9 +20,12 @@ import (
 // at once.
 const minStopTime = 3 * time.Second
 
-// shutDown stops serving and closes the engine. endLife cancels life. If the deadline passes, it
-// returns an error and leaves goroutines behind, so the process should exit.
-func (s *server) shutDown(life context.Context, endLife func(), force <-chan struct{}) error {
+// shutDown stops serving and closes the engine. endLife cancels life, and served gets the result of
+// Serve. If the deadline passes, it returns an error and leaves goroutines behind, so the process
+// should exit.
+func (s *server) shutDown(
+	life context.Context, endLife func(), force <-chan struct{}, served <-chan error,
+) error {
 	grace := s.config.Server.ShutdownTimeout * 2 / 3
 	limit := max(s.config.Server.ShutdownTimeout, minStopTime)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(life), limit)
@@ -37,7 +40,7 @@ func (s *server) shutDown(life context.Context, endLife func(), force <-chan str
 		s.stopWaitsFor.Store("the renewal of certificates")
 		s.watchers.Wait()
 		s.stopWaitsFor.Store("the database to close")
-		stopped <- errors.Join(err, s.close(deadline))
+		stopped <- errors.Join(err, s.close(deadline), ignoreClosed(<-served))
 	}()
 	select {
 	case err := <-stopped:

@@ -73,6 +73,7 @@ type conn struct {
 	closeAt  time.Time   // when a revoked connection is closed, even if it has live queries
 	dialect  liveDialect // protocol variant for errors and new subscriptions
 	appends  bool        // the client accepts short messages for text appended to a row
+	endsAt   time.Time   // id.ExpiresAt by the monotonic clock, in case the wall clock goes back
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
 	probedAt time.Time // when the client was last pinged to check that it still exists

@@ -217,7 +217,8 @@ func (c *conn) finishLogin(id session.Identity, err error) {
 	c.id, c.loggedIn, c.revoked = id, true, false
 	c.warnAt = time.Time{}
 	if left := time.Until(id.ExpiresAt); !id.ExpiresAt.IsZero() {
-		c.warnAt = id.ExpiresAt.Add(-min(warnBefore, left/2))
+		c.endsAt = time.Now().Add(left)
+		c.warnAt = c.endsAt.Add(-min(warnBefore, left/2))
 	}
 	c.mu.Unlock()
 	for _, source := range ended {

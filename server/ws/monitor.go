@@ -135,7 +135,7 @@ func (c *conn) expiredLocked(now time.Time) error {
 		return errRevoked
 	case !c.loggedIn && now.Sub(c.opened) > c.srv.opts.AuthTimeout:
 		return fault.New(fault.AuthRequired, "the client did not authenticate in time")
-	case c.loggedIn && !c.id.ExpiresAt.IsZero() && now.After(c.id.ExpiresAt):
+	case c.loggedIn && !c.id.ExpiresAt.IsZero() && (now.After(c.id.ExpiresAt) || now.After(c.endsAt)):
 		return fault.New(fault.TokenExpired, "the token has expired; connect with a new one")
 	}
 	return nil

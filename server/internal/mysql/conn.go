@@ -58,6 +58,7 @@ type conn struct {
 	mu sync.Mutex
 	// who, ctx and cancel are written by the connection's goroutine, which may read them freely.
 	who     engine.Identity
+	endsAt  time.Time       // who.ExpiresAt by the monotonic clock, in case the wall clock goes back
 	ctx     context.Context // of commands; replaced after KILL QUERY
 	cancel  context.CancelFunc
 	running bool // a command is being run or answered
@@ -177,8 +178,8 @@ func (c *conn) awaitCommand() error {
 		return nil
 	}
 	deadline := now.Add(c.server.opts.IdleTimeout)
-	if expires := c.who.ExpiresAt; !expires.IsZero() && expires.Before(deadline) {
-		deadline = expires
+	if !c.who.ExpiresAt.IsZero() && c.endsAt.Before(deadline) {
+		deadline = c.endsAt
 	}
 	if err := c.net.SetReadDeadline(deadline); err != nil {
 		return err
@@ -192,7 +193,8 @@ var errTokenExpired = fault.New(fault.TokenExpired,
 
 // checkCredentials returns an error if the connection's login is no longer valid.
 func (c *conn) checkCredentials() error {
-	if !c.who.ExpiresAt.IsZero() && time.Now().After(c.who.ExpiresAt) {
+	now := time.Now()
+	if !c.who.ExpiresAt.IsZero() && (now.After(c.who.ExpiresAt) || now.After(c.endsAt)) {
 		return errTokenExpired
 	}
 	return c.server.opts.Engine.Auth().Current(c.who)

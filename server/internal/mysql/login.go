@@ -242,6 +242,7 @@ func (c *conn) startSession(id engine.Identity, program string) {
 	c.mayHoldLocks = false
 	c.mu.Lock()
 	c.who, c.lastUsed = id, time.Now()
+	c.endsAt = time.Now().Add(time.Until(id.ExpiresAt))
 	c.mu.Unlock()
 	payer := memory.PayerOf(id.Caller, id.Role, id.Acting())
 	c.closeStatements()

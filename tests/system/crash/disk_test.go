@@ -31,7 +31,8 @@ func TestBrokenDisk(t *testing.T) {
 			}
 			p, err := blackbox.Start(t.Context(), blackbox.Options{
 				Binary: testkit.Binary(t, "kalamdb-server-failpoint"), DataDir: filepath.Join(dir, "data"),
-				Env: []string{"KALAMDB_STORAGE_ENGINE=" + engine, failpoint.DiskVariable + "=" + control},
+				Env: []string{"KALAMDB_STORAGE_ENGINE=" + engine, failpoint.DiskVariable + "=" + control,
+					"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=3s"},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -77,6 +78,14 @@ func TestBrokenDisk(t *testing.T) {
 			}
 			testkit.WantRows(t, root, "SELECT id FROM d.t WHERE id = 1", []string{"1"})
 			testkit.Must(t, root, "INSERT INTO d.t VALUES (3)")
+
+			setFault(failpoint.SyncHangs)
+			writer.Go(func() { _, _ = root.SQL(t.Context(), "INSERT INTO d.t VALUES (4)") })
+			testkit.Eventually(t, "the write waits", func() bool { return strings.Contains(publicHealth(t, p.URL), "disk_stalled") })
+			if err := p.Interrupt(); err != nil {
+				t.Fatal(err)
+			}
+			testkit.Eventually(t, "the server abandons its stop", func() bool { return !p.Alive() })
 		})
 	}
 }
