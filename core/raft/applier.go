@@ -15,6 +15,7 @@ import (
 // the store. The apply.Machine therefore needs no locking, and groups share batches.
 type applier struct {
 	applyRequests chan *applyRequest
+	hang          hangState
 	stalled       chan struct{} // closed after an unrecoverable error, when applying stops
 	wg            sync.WaitGroup
 
@@ -74,7 +75,10 @@ func (r *Log) runOnApplier(p *applyRequest) error {
 func (r *Log) applyLoop() {
 	for first := range r.applyRequests {
 		list := r.gatherRequests(first)
-		if err := r.applyAll(list); err != nil {
+		r.hang.checks.Store(1)
+		err := r.applyAll(list)
+		r.hang.checks.Store(0)
+		if err != nil {
 			if r.open != nil {
 				r.open.view.Release()
 			}

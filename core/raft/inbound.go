@@ -81,7 +81,8 @@ func (r *Log) deliverLocally(m raftpb.Message) {
 // isBlocked reports whether to drop all traffic between two replicas of a group.
 func (f inboundFilter) isBlocked(group, from, to uint64) bool {
 	g := f.r.group(ident.ShardID(group - 1))
-	return g == nil || nodeOf(to) != f.r.opts.Node || f.r.opts.Lost(nodeOf(from)) || g.recovering()
+	return g == nil || nodeOf(to) != f.r.opts.Node || f.r.opts.Lost(nodeOf(from)) ||
+		g.recovering() || f.r.hang.isolated.Load()
 }
 
 func (f inboundFilter) halted() bool {

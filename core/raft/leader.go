@@ -73,6 +73,7 @@ func (r *Log) leaderLoop() {
 		case <-r.wake:
 		case <-check.C:
 			r.checkContacts()
+			r.checkHang()
 			continue
 		case <-r.closing:
 			return

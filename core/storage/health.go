@@ -17,7 +17,9 @@ func (r *Registry) Probe(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if _, err := r.Check(ctx, a.Storage); err != nil {
+		if r.meter(a.Storage).stall() != nil { // a check would hang too
+			r.Logger.Warn(a.Message)
+		} else if _, err := r.Check(ctx, a.Storage); err != nil {
 			r.Logger.Debug("a storage is still failing", "storage", a.Storage, "error", err)
 		}
 	}

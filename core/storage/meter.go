@@ -1,8 +1,10 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"sync"
@@ -11,7 +13,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/disk/diskhealth"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -49,17 +53,24 @@ type meter struct {
 
 	reads, writes, errors, retries, bytesRead, bytesWritten atomic.Int64
 
+	// folder has the running calls to a folder. Unlike those to a bucket, they can't time out.
+	folder *diskhealth.Monitor
+
 	mu      sync.Mutex
 	used    bool
 	failing [directions]*Alarm
 }
+
+// folderTimeout is the default of object.Options.Timeout.
+const folderTimeout = 30 * time.Second
 
 func (r *Registry) meter(id ident.StorageID) *meter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.meters[id]
 	if m == nil {
-		m = &meter{r: r, id: id}
+		m = &meter{r: r, id: id, folder: diskhealth.New(r.Logger)}
+		m.folder.StallAfter = cmp.Or(r.Objects.Timeout, folderTimeout)
 		r.meters[id] = m
 	}
 	return m
@@ -116,12 +127,22 @@ func (m *meter) recover(d direction) {
 // alarm returns what fails now, nil when nothing does. used says whether the
 // storage was used since the start.
 func (m *meter) alarm() (a *Alarm, used bool) {
+	stall := m.stall()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if a = m.failing[writing]; a == nil {
-		a = m.failing[reading]
+	return cmp.Or(stall, m.failing[writing], m.failing[reading]), m.used
+}
+
+// stall returns an alarm while a call to the storage's folder hangs, or nil.
+func (m *meter) stall() *Alarm {
+	a := m.folder.Alarm()
+	if a == nil {
+		return nil
 	}
-	return a, m.used
+	waited := time.Since(a.Since)
+	return &Alarm{m.id, fault.StorageUnavailable, fmt.Sprintf("the folder of storage %s has not "+
+		"responded for %v; check its disk or mount", m.id, waited.Round(time.Second)),
+		m.r.Now().Add(-waited)}
 }
 
 func (m *meter) figures() Figures {
@@ -138,6 +159,7 @@ func (m *meter) figures() Figures {
 type tracked struct {
 	object.Bucket
 	m       *meter
+	folder  *diskhealth.Monitor         // nil unless it is a folder
 	claim   func(context.Context) error // nil when it needs none
 	claimed atomic.Bool
 	outage  atomic.Pointer[outage] // nil unless the bucket is silent
@@ -145,10 +167,14 @@ type tracked struct {
 
 var _ readahead.RangeOpener[object.Reader] = (*tracked)(nil)
 
-func (r *Registry) track(id ident.StorageID, b object.Bucket,
+func (r *Registry) track(def *ddl.Storage, b object.Bucket,
 	claim func(context.Context) error,
 ) *tracked {
-	return &tracked{Bucket: b, m: r.meter(id), claim: claim}
+	t := &tracked{Bucket: b, m: r.meter(def.ID), claim: claim}
+	if def.Type == string(object.Filesystem) {
+		t.folder = t.m.folder
+	}
+	return t
 }
 
 // beginWrite is begin for a change. It claims the storage, once.
@@ -166,10 +192,14 @@ func (t *tracked) beginWrite(ctx context.Context) (time.Time, error) {
 // Put implements object.Bucket.
 func (t *tracked) Put(ctx context.Context, path string, write func(io.Writer) error) error {
 	var own error // of write, which says nothing of the storage
+	endCall := t.folder.Begin("write", path)
+	defer func() { endCall() }()
 	began, err := t.beginWrite(ctx)
 	if err == nil {
 		err = t.Bucket.Put(ctx, path, func(w io.Writer) error {
-			counting := &countingWriter{w, &t.m.bytesWritten, nil}
+			endCall() // write may be waiting for a client
+			defer func() { endCall = t.folder.Begin("write", path) }()
+			counting := &countingWriter{w, t, path, nil}
 			if own = write(counting); counting.err != nil {
 				own = nil
 			}
@@ -183,15 +213,17 @@ func (t *tracked) Put(ctx context.Context, path string, write func(io.Writer) er
 }
 
 type countingWriter struct {
-	w     io.Writer
-	bytes *atomic.Int64
-	err   error
+	w      io.Writer
+	bucket *tracked
+	path   string
+	err    error
 }
 
 // Write implements io.Writer.
 func (c *countingWriter) Write(p []byte) (int, error) {
+	defer c.bucket.folder.Begin("write", c.path)()
 	n, err := c.w.Write(p)
-	c.bytes.Add(int64(n))
+	c.bucket.m.bytesWritten.Add(int64(n))
 	c.err = err
 	return n, err
 }
@@ -206,6 +238,7 @@ func (t *tracked) Open(ctx context.Context, path string) (object.Reader, error) 
 func (t *tracked) OpenRange(ctx context.Context, path string, off, n int64) (
 	r object.Reader, data []byte, err error,
 ) {
+	defer t.folder.Begin("read", path)()
 	began, err := t.begin(ctx)
 	if err == nil {
 		r, data, err = readahead.Open(ctx, t.Bucket, path, off, n)
@@ -250,6 +283,7 @@ func (t *tracked) List(ctx context.Context, prefix string) iter.Seq2[object.Info
 
 // Delete implements object.Bucket.
 func (t *tracked) Delete(ctx context.Context, path string) error {
+	defer t.folder.Begin("deletion", path)()
 	began, err := t.beginWrite(ctx)
 	if err == nil {
 		err = t.Bucket.Delete(ctx, path)

@@ -96,7 +96,7 @@ func Open(parts Parts) (*Registry, error) {
 			return nil, err
 		}
 	}
-	r.local = &opened{def: def, bucket: r.track(def.ID, bucket, nil)}
+	r.local = &opened{def: def, bucket: r.track(def, bucket, nil)}
 	return r, nil
 }
 
@@ -171,7 +171,7 @@ func (r *Registry) open(ctx context.Context, id ident.StorageID) (*opened, error
 		return nil, err
 	}
 	fresh := &opened{def: def, seq: seq}
-	fresh.bucket = r.track(id, bucket, func(ctx context.Context) error {
+	fresh.bucket = r.track(def, bucket, func(ctx context.Context) error {
 		if def.Foreign {
 			return nil
 		}

@@ -121,6 +121,7 @@ func (fs *freezingFS) Stat(name string) (vfs.FileInfo, error) {
 
 // Rename implements vfs.FS.
 func (fs *freezingFS) Rename(old, name string) error {
+	defer fs.health.Begin("rename", old)()
 	fs.change("rename "+old, func() error { return fs.FS.Rename(old, name) })
 	return nil
 }

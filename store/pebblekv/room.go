@@ -67,9 +67,13 @@ func (fs *roomFS) open(name string, c vfs.DiskWriteCategory, open func() (vfs.Fi
 	if compacts(c) && !fs.disk.Spare() {
 		fs.disk.Pause(tryPause)
 	}
-	f, err := open()
+	monitored := func() (vfs.File, error) {
+		defer fs.health.Begin("creation", name)()
+		return open()
+	}
+	f, err := monitored()
 	for err != nil && fs.again(err, c) {
-		f, err = open()
+		f, err = monitored()
 	}
 	if err != nil {
 		return nil, err
@@ -119,6 +123,7 @@ func (f *roomFile) Preallocate(offset, length int64) error {
 	if f.fs.disk.Admit(true) != nil {
 		return nil
 	}
+	defer f.fs.health.Begin("write", f.name)()
 	return f.File.Preallocate(offset, length)
 }
 

@@ -38,7 +38,7 @@ const (
 // use. Create one with [New].
 type Monitor struct {
 	// StallAfter is how long an operation may take before it is a stall, and RetryFor is how long
-	// background errors may continue. Only tests change them, before they use the Monitor.
+	// background errors may continue. Change them only before the Monitor is used.
 	StallAfter, RetryFor time.Duration
 
 	log *slog.Logger
@@ -138,6 +138,15 @@ func (m *Monitor) Write(file string, f func() (int, error)) (int, error) {
 func (m *Monitor) Sync(file string, f func() error) error {
 	defer m.end(m.begin("sync", file))
 	return failpoint.Sync(file, f)
+}
+
+// Begin starts another operation that is a stall if it takes too long. A nil Monitor ignores it.
+func (m *Monitor) Begin(verb, file string) (end func()) {
+	if m == nil {
+		return func() {}
+	}
+	slot := m.begin(verb, file)
+	return func() { m.end(slot) }
 }
 
 func (m *Monitor) begin(verb, file string) (slot int) {

@@ -154,7 +154,8 @@ func (s strike) failSyncs(ctx context.Context, folder string) error {
 	return nil
 }
 
-// hangSyncs expects the node to raise an alarm, and to end it when its syncs return.
+// hangSyncs expects the node to raise an alarm, and to end it when its syncs return. Meanwhile, the
+// other nodes must take over its shards.
 func (s strike) hangSyncs(ctx context.Context, folder string) error {
 	if err := s.node.breakSyncs(failpoint.SyncHangs, folder); err != nil {
 		return err
@@ -165,6 +166,9 @@ func (s strike) hangSyncs(ctx context.Context, folder string) error {
 		return strings.Contains(health, `"degraded"`) && strings.Contains(health, "DISK_STALLED") &&
 			strings.Contains(s.page(ctx, "/metrics"), alarm)
 	})
+	if err == nil && len(s.Members()) >= Replicas {
+		err = s.operate(ctx, "CREATE SHARED TABLE sync_faults.t%d (id INT PRIMARY KEY)", s.phase)
+	}
 	if err = errors.Join(err, s.node.repairSyncs()); err != nil {
 		return err
 	}

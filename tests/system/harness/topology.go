@@ -28,11 +28,15 @@ func (e *Env) found(ctx context.Context, count int) (err error) {
 	if err := e.StartAll(ctx); err != nil {
 		return err
 	}
-	// A token is cheaper to check than a password. It must be newer than the account.
-	claims := blackbox.AccessClaims(blackbox.RootUser, e.Now().Add(time.Second))
-	claims.Role, claims.ExpiresAt = "dba", e.Now().Add(2*slices.Max(clockSteps)).Unix()
-	e.token = "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)
+	e.token = e.Bearer(blackbox.RootUser, "dba") // it is cheaper to check than a password
 	return e.Settle(ctx)
+}
+
+// Bearer returns the Authorization header of a token that outlasts all steps of the clock.
+func (e *Env) Bearer(user, role string) string {
+	claims := blackbox.AccessClaims(user, e.Now().Add(time.Second)) // newer than the account
+	claims.Role, claims.ExpiresAt = role, e.Now().Add(2*slices.Max(clockSteps)).Unix()
+	return "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)
 }
 
 // ReplaceServers kills all nodes and starts an empty single server. It is for Hooks.Finish.

@@ -100,8 +100,8 @@ func (r *run) load(ctx context.Context, p *harness.Phase) error {
 		})
 	}
 	for _, m := range r.realms {
-		if m.table == userTable { // a token lasts an hour, and the clocks may jump
-			m.client.Authorization = blackbox.Bearer(m.name, r.Now())
+		if m.table == userTable {
+			m.client.Authorization = r.Bearer(m.name, "user")
 		}
 		start(m.client, writerSteps, writerPause, func() error { return r.use(ctx, m) })
 	}
