@@ -10,13 +10,13 @@ import (
 
 // pythonCheck fails unless Python is recent enough for the package and can create a virtual
 // environment with pip.
-const pythonCheck = "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11))"
+const pythonCheck = "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 15))"
 
 // wheel builds the Python package, whose version is in its pyproject.toml. If Python is missing,
 // it says so and leaves the package out.
 func (r *release) wheel() error {
 	if exec.Command("python3", "-c", pythonCheck).Run() != nil {
-		fmt.Fprintln(os.Stderr, "left out: the Python wheel, which needs Python 3.11 with venv")
+		fmt.Fprintln(os.Stderr, "left out: the Python wheel, which needs Python 3.15 with venv")
 		return nil
 	}
 	venv := filepath.Join(r.work, "python")

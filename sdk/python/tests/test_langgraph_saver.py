@@ -99,7 +99,7 @@ def intercept(
 async def test_conformance(server: Server, user: str, db: Client, blocking: bool) -> None:
     async with server.async_client(user) as async_db:
 
-        async def factory() -> AsyncGenerator[BaseCheckpointSaver[int], None]:
+        async def factory() -> AsyncGenerator[BaseCheckpointSaver[int]]:
             saver = KalamSaver(db if blocking else async_db)
             await saver.setup()
             yield saver

@@ -239,5 +239,5 @@ class Feed:
         try:
             reason = json.loads(closed.rcvd.reason if closed.rcvd else "")
             return new_error(reason["code"], reason.get("message", ""), reason["reconnect"])
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             return unreachable(self._url, closed)

@@ -1,5 +1,6 @@
 """The files of a user or group."""
 
+import builtins
 import io
 import mimetypes
 import os
@@ -112,7 +113,7 @@ class AsyncFiles:
         path: str = result.rows[0]["path"]
         return self._transport.endpoint.url + path
 
-    async def list(self, prefix: str = "") -> list[FileInfo]:
+    async def list(self, prefix: str = "") -> builtins.list[FileInfo]:
         """Return the files whose paths start with `prefix`, sorted by path."""
         files: list[FileInfo] = []
         after, transport = "", self._transport.bound()
@@ -188,6 +189,6 @@ class Files:
         """Return a signed link that works without credentials, for at most seven days."""
         return run_blocking(self._inner.url(file_id, seconds=seconds))
 
-    def list(self, prefix: str = "") -> list[FileInfo]:
+    def list(self, prefix: str = "") -> builtins.list[FileInfo]:
         """Return the files whose paths start with `prefix`, sorted by path."""
         return run_blocking(self._inner.list(prefix))

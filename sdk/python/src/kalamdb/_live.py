@@ -3,7 +3,7 @@
 import logging
 import math
 import time
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from kalamdb._changes import Commit, Snapshot
 from kalamdb._feed import Feed
@@ -13,10 +13,8 @@ from kalamdb._values import Column, Row
 
 _log = logging.getLogger("kalamdb")
 
-T = TypeVar("T", covariant=True)
 
-
-class AsyncSubscription(Generic[T]):
+class AsyncSubscription[T]:
     """An iterator over a live query that resumes after a lost connection. Close it after use."""
 
     def __init__(self, feed: Feed) -> None:
@@ -85,7 +83,7 @@ class ResultSubscription(AsyncSubscription[list[Row]]):
             await self._feed.restart()
 
 
-class Subscription(Generic[T]):
+class Subscription[T]:
     """An iterator over a live query that resumes after a lost connection. Close it after use."""
 
     def __init__(self, inner: AsyncSubscription[T]) -> None:

@@ -20,14 +20,13 @@ import time
 import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from typing import Any, BinaryIO, Protocol, TypeAlias, TypeVar
+from typing import Any, BinaryIO, Protocol
 
 import httpx
 import websockets.asyncio.client
 import websockets.sync.client
 
-T = TypeVar("T")
-Job: TypeAlias = Coroutine[Any, Any, None]
+type Job = Coroutine[Any, Any, None]
 
 _CHUNK_SIZE = 1 << 16
 # The caller's concurrency bounds the connections. With a second bound, waiting consumers could
@@ -35,7 +34,7 @@ _CHUNK_SIZE = 1 << 16
 _LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=20)
 
 
-def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
+def run_blocking[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that waits only through a BlockingRuntime."""
     try:
         coroutine.send(None)

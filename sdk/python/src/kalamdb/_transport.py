@@ -11,7 +11,7 @@ import ssl
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, BinaryIO, NamedTuple, Self, TypeAlias
+from typing import Any, BinaryIO, NamedTuple, Self
 
 import httpx
 
@@ -20,7 +20,7 @@ from kalamdb._hints import NODE_HEADER, Hints
 from kalamdb._runtime import AsyncRuntime, BlockingRuntime, Job, OverdueError, Runtime
 from kalamdb._values import Result, decode_results, encode_json
 
-TokenSource: TypeAlias = str | Callable[[], str | Awaitable[str]]
+type TokenSource = str | Callable[[], str | Awaitable[str]]
 
 REFUSED_TOKEN = frozenset({"TOKEN_EXPIRED", "INVALID_CREDENTIALS"})
 # A statement that took too long would do so again, and an account stays locked for minutes.
@@ -63,7 +63,7 @@ def _token_owner(token: str) -> object:
     try:
         claims = json.loads(base64.urlsafe_b64decode(rest.partition(".")[0] + "=="))
         return claims.get("iss"), claims.get("sub")
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         return None  # the server accepts no such token
 
 

@@ -6,12 +6,13 @@ import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import UUID
 
-Row: TypeAlias = dict[str, Any]
-Params: TypeAlias = Sequence[object]
-Statement: TypeAlias = str | tuple[str, Params]
+# Not a type statement, so that users can call and subclass it.
+Row = dict[str, Any]
+type Params = Sequence[object]
+type Statement = str | tuple[str, Params]
 
 
 @dataclass(frozen=True)

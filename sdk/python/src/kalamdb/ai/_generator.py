@@ -9,7 +9,6 @@ import threading
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
-from typing import TypeAlias
 
 from kalamdb.ai._reducer import Chunk, Message
 
@@ -25,8 +24,8 @@ class Call:
     """Set when the answer ends early. Async code is also cancelled."""
 
 
-Chunks: TypeAlias = Iterable[Chunk] | AsyncIterable[Chunk]
-Generate: TypeAlias = Callable[[Call], Chunks | Awaitable[Chunks]]
+type Chunks = Iterable[Chunk] | AsyncIterable[Chunk]
+type Generate = Callable[[Call], Chunks | Awaitable[Chunks]]
 """Calls the model, and returns or yields the chunks of the answer."""
 
 _loop_lock = threading.Lock()

@@ -23,7 +23,7 @@ _EARLY_ENDS = {"length": "length", "content_filter": "content-filter", "refusal"
 
 async def run_langgraph(
     graph: Any, call: Call, *, model_node: str = "model", **options: Any
-) -> AsyncGenerator[Chunk, None]:
+) -> AsyncGenerator[Chunk]:
     """Run a compiled graph whose state has `messages`, and yield the chunks of its answer.
 
     Args:

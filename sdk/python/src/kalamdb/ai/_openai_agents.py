@@ -27,7 +27,7 @@ _DELTAS = {
 }
 
 
-async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGenerator[Chunk, None]:
+async def run_openai_agent(agent: Any, call: Call, **options: Any) -> AsyncGenerator[Chunk]:
     """Run an `Agent`, and yield the chunks of its answer.
 
     `options` are more arguments for `Runner.run_streamed`, such as `context` and `run_config`.

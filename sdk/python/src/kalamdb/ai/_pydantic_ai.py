@@ -10,7 +10,7 @@ from kalamdb.ai._reducer import Chunk
 from kalamdb.ai._resume import REFUSED, Resumption
 
 
-async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenerator[Chunk, None]:
+async def run_pydantic_ai(agent: Any, call: Call, **options: Any) -> AsyncGenerator[Chunk]:
     """Run an `Agent`, and yield the chunks of its answer.
 
     `options` are more arguments for `VercelAIAdapter.run_stream_native`, such as `deps`.
@@ -72,7 +72,7 @@ def _refusal(body: str | None) -> Iterator[Chunk]:
     """Yield the chunks for a ContentFilterError, whose body has the model's response."""
     try:
         text = json.loads(body or "")[0]["provider_details"]["refusal"]
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         text = None
     if not text or not isinstance(text, str):
         yield REFUSED

@@ -6,14 +6,15 @@ A member that is undefined in JavaScript is missing here, and null is None.
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import Any
 
 from kalamdb.ai._json import decode_prefix
 
-Message: TypeAlias = dict[str, Any]
+# Message and Chunk are not type statements, so that users can call and subclass them.
+Message = dict[str, Any]
 """A `UIMessage` of the AI SDK."""
-Part: TypeAlias = dict[str, Any]
-Chunk: TypeAlias = dict[str, Any]
+type Part = dict[str, Any]
+Chunk = dict[str, Any]
 """A `UIMessageChunk` of the AI SDK."""
 
 # The supported chunks, besides data, and the strings that each one needs.

@@ -62,7 +62,7 @@ def parse_request(body: object) -> ChatRequest:
         text = body.decode() if isinstance(body, bytes) else body
         fields = decode(text if isinstance(text, str) else encode(text, "the body"))
         encode(fields, "the body")  # it fails for a number such as 1e999
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         raise Refusal(400, "the body must be a JSON object") from None
     chat_id, messages, trigger = (fields.get(name) for name in ("id", "messages", "trigger"))
     if not isinstance(chat_id, str) or not _is_chat_id(chat_id):

@@ -1,13 +1,12 @@
 """The rows of one chat. See docs/format/ai-sdk.md."""
 
 import re
-from typing import TypeAlias
 
 from kalamdb._client import Client
 from kalamdb._errors import KalamError, new_error
 from kalamdb._values import Params, Row
 
-Statement: TypeAlias = tuple[str, Params]
+type Statement = tuple[str, Params]
 
 
 class ChatTable:

@@ -21,7 +21,7 @@ import hashlib
 import struct
 import zlib
 from collections.abc import Callable, Iterable, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from kalamdb import KalamError
 from kalamdb.langgraph._sql import corruption
@@ -45,7 +45,7 @@ class Digest(bytes):
 
 
 # Literal bytes and Digests, in order.
-Parts: TypeAlias = list[bytes]
+type Parts = list[bytes]
 
 
 class Chunk(NamedTuple):
@@ -53,7 +53,7 @@ class Chunk(NamedTuple):
     data: bytes
 
     @staticmethod
-    def of(parts: Parts) -> "Chunk":
+    def of(parts: Parts) -> Chunk:
         refs, data = bytearray(), bytearray()
         for part in parts:
             if isinstance(part, Digest):
@@ -63,7 +63,7 @@ class Chunk(NamedTuple):
         return Chunk(bytes(refs), bytes(data))
 
     @staticmethod
-    def unpack(refs: bytes, packed: bytes) -> "Chunk":
+    def unpack(refs: bytes, packed: bytes) -> Chunk:
         encoding, data = packed[:1], packed[1:]
         if encoding not in (_RAW, _DEFLATED) or len(refs) % _REFERENCE.size:
             raise corruption("a stored chunk has an unknown encoding")
@@ -96,7 +96,7 @@ class Value(NamedTuple):
         return header + name + refs + self.root.packed_data()
 
     @staticmethod
-    def unpack(packed: bytes) -> "Value":
+    def unpack(packed: bytes) -> Value:
         if len(packed) < 5:
             raise corruption("a stored value is truncated")
         version, name_size, refs_size = struct.unpack_from(">BBH", packed)

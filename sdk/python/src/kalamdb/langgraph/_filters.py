@@ -4,13 +4,13 @@ import json
 import math
 import operator
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from langgraph.store.base import MatchCondition
 
 from kalamdb._documents import encode_document
 
-Predicate: TypeAlias = Callable[[Any], bool]
+type Predicate = Callable[[Any], bool]
 
 _ORDERINGS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le}
 
@@ -66,7 +66,7 @@ def _number(value: Any) -> float | None:
         return value
     try:
         number = float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return number if math.isfinite(number) else None  # "Nan" and "Infinity" are words
 

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Sequence
 from functools import partial
 from itertools import groupby
-from typing import TypeAlias
 
 from kalamdb import Row
 from kalamdb.langgraph._checkpoints import Checkpoints
@@ -11,7 +10,7 @@ from kalamdb.langgraph._chunks import Value
 from kalamdb.langgraph._sql import batches, in_batches, insert
 from kalamdb.langgraph._threads import VALUE_COLUMNS, CheckFailedError, ThreadConflictError
 
-Key: TypeAlias = tuple[str, str]  # checkpoint_ns and checkpoint_id
+type Key = tuple[str, str]  # checkpoint_ns and checkpoint_id
 
 _DELETE_BATCH = 100
 _DELTA_COUNTERS = "counters_since_delta_snapshot"

@@ -1,7 +1,7 @@
 """LangGraph's checkpointer interface, in its blocking and async forms."""
 
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
@@ -20,8 +20,7 @@ from kalamdb.langgraph._maintenance import copy_thread, delete_runs, prune
 from kalamdb.langgraph._sql import Completed, check_namespace, create_tables
 from kalamdb.langgraph._threads import TABLES, Threads
 
-T = TypeVar("T")
-_Operation: TypeAlias = Callable[[Checkpoints], Coroutine[Any, Any, T]]
+type _Operation[T] = Callable[[Checkpoints], Coroutine[Any, Any, T]]
 
 
 class KalamSaver(BaseCheckpointSaver[int]):
@@ -50,10 +49,10 @@ class KalamSaver(BaseCheckpointSaver[int]):
     def _bind(self, db: AsyncClient) -> Checkpoints:
         return Checkpoints(db, self._namespace, self._threads, self.serde)
 
-    def _run(self, operation: _Operation[T]) -> T:
+    def _run[T](self, operation: _Operation[T]) -> T:
         return run_sync(self._client, lambda db: operation(self._bind(db)))
 
-    async def _arun(self, operation: _Operation[T]) -> T:
+    async def _arun[T](self, operation: _Operation[T]) -> T:
         return await run_async(self._client, lambda db: operation(self._bind(db)))
 
     def setup(self) -> Completed:

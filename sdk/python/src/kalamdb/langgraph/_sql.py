@@ -2,19 +2,15 @@
 
 import re
 from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 from kalamdb import AsyncClient, KalamError, PermissionDeniedError
 from kalamdb._bridge import EXACT_TEXT
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class Completed:
     """The result of setup(). The work is done, so awaiting it is allowed but not needed."""
 
-    def __await__(self) -> Generator[None, None, None]:
+    def __await__(self) -> Generator[None]:
         yield from ()
 
 
@@ -60,13 +56,13 @@ def insert(table: str, rows: Sequence[Mapping[str, object]], tail: str) -> tuple
     return f"{sql} {tail}", [value for row in rows for value in row.values()]
 
 
-def batches(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def batches[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
     listed = list(items)
     for start in range(0, len(listed), size):
         yield listed[start : start + size]
 
 
-async def in_batches(
+async def in_batches[T, R](
     items: Iterable[T], size: int, request: Callable[[list[T]], Awaitable[R]]
 ) -> list[R]:
     """Makes a request for each batch, in order. Halves those that are too large for the server."""

@@ -16,7 +16,6 @@ import secrets
 import threading
 from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
-from typing import TypeAlias
 
 from kalamdb import AsyncClient, ConflictError, KalamError, Row, Statement
 from kalamdb.langgraph._chunks import Chunk, Splitter, Value, children_first, references
@@ -50,14 +49,14 @@ _CACHE_ENTRY_BYTES = 400
 _ATTEMPTS = 3
 _CHECK_FAILED = "NOT_NULL_VIOLATION"
 
-Build: TypeAlias = Callable[[Splitter], tuple[list[Value], list[Statement]]]
+type Build = Callable[[Splitter], tuple[list[Value], list[Statement]]]
 
 
 class ThreadConflictError(ConflictError):
     """Another writer changed the thread first. The refused checkpoint was not stored."""
 
     @classmethod
-    def on(cls, thread: str, problem: str) -> "ThreadConflictError":
+    def on(cls, thread: str, problem: str) -> ThreadConflictError:
         return cls("THREAD_CONFLICT", f"thread {thread!r} {problem}")
 
 
