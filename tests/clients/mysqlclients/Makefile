@@ -1,8 +1,8 @@
 # Installs the pinned clients in .cache/mysqlclients, for make mysql-clients in the root folder. A
 # client whose installer is missing is left out, and its tests report that they are skipped.
 INTO         := $(abspath ../../../.cache/mysqlclients)
-CONNECTOR_J  := com.mysql:mysql-connector-j:9.4.0
-MAVEN_PLUGIN := org.apache.maven.plugins:maven-dependency-plugin:2.8
+CONNECTOR_J  := com.mysql:mysql-connector-j:26.10.0
+MAVEN_PLUGIN := org.apache.maven.plugins:maven-dependency-plugin:3.11.0
 MYSQL        := 8.4.2
 
 # install CHECK,FOLDER,INPUTS,BUILD calls .ci/cached if the command CHECK succeeds.
@@ -16,7 +16,7 @@ node:
 	$(call install,command -v npm,node,node --version; cat node/package*.json, \
 	    cp node/package*.json "$$OUT"; cd "$$OUT"; npm ci --no-fund --no-audit --ignore-scripts --loglevel=error)
 
-HAS_PYTHON := python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))'
+HAS_PYTHON := python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))'
 python:
 	$(call install,$(HAS_PYTHON),python,command -v python3; python3 -VV; cat python/requirements.txt, \
 	    python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --disable-pip-version-check -r python/requirements.txt)
@@ -25,7 +25,7 @@ python:
 PYTHON := $(INTO)/python/bin
 lint: python
 	@if [ ! -e $(INTO)/python/installed ]; then \
-	    exec ../../../.ci/skip "ruff and mypy (Python 3.11 with venv is not installed)"; fi; \
+	    exec ../../../.ci/skip "ruff and mypy (Python 3.15 with venv is not installed)"; fi; \
 	cd python && $(PYTHON)/ruff check -q --no-cache . && $(PYTHON)/ruff format -q --no-cache --check . && \
 	    $(PYTHON)/mypy --no-error-summary --cache-dir $(INTO)/python/mypy .
 

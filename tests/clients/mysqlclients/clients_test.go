@@ -33,7 +33,7 @@ func shell(name string) program {
 }
 
 func python(name string) program {
-	return program{name, "python", "python/installed", "Python 3.11 with venv",
+	return program{name, "python", "python/installed", "Python 3.15 with venv",
 		"$CLIENTS/python/bin/python with_" + name + ".py"}
 }
 
@@ -46,8 +46,8 @@ var programs = []program{
 	python("pymysql"), python("sqlalchemy"), python("django"),
 	node("mysql2"), node("drizzle"), node("knex"), node("prisma"),
 	{"gorm", ".", "gorm", "Go", "$CLIENTS/gorm"},
-	{"jdbc", "jdbc", "jdbc/installed", "Maven with a JDK",
-		"java -XX:TieredStopAtLevel=1 -Dfile.encoding=UTF-8 -cp $CLIENTS/jdbc/* Chat.java"},
+	{"jdbc", "jdbc", "jdbc/installed", "Maven 3.10 with Java 25",
+		"java -XX:TieredStopAtLevel=1 --source 25 -cp $CLIENTS/jdbc/* Chat.java"},
 }
 
 func TestKalamDB_clients(t *testing.T) {
