@@ -165,7 +165,8 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await guest.type("Edited question", "Is 97 prime?");
     await guest.press("Ask again");
     (await provider.nextCall()).refuse();
-    await guest.shows("article[aria-busy=false] .question", ["Is 91 prime?", "Is 97 prime?"]);
+    // The failed regenerate stays too: a failure deletes only the empty attempts at the same question.
+    await guest.shows("article[aria-busy=false] .question", ["Is 91 prime?", "Is 91 prime?", "Is 97 prime?"]);
     await guest.sees("No, it is not.");
     await guest.press("Regenerate");
     const again = await provider.nextCall();
