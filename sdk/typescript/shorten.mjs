@@ -3,24 +3,27 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { buildSync } from "esbuild";
-import ts from "typescript";
+import * as ts from "typescript/ast";
+import { API } from "typescript/sync";
 
+using compiler = new API();
 const isThis = (node) => node?.kind === ts.SyntaxKind.ThisKeyword;
 
 /** esbuild renames by name, so this leaves out the names that the file also uses for other properties. */
-function privateNames(source) {
+function privateNames(file, text) {
+  using parsed = compiler.createSourceFile(file, text);
   const [names, others] = [new Set(), new Set()];
   const visit = (node) => {
     if (ts.isPropertyAccessExpression(node)) {
       if (!isThis(node.expression)) others.add(node.name.text);
-    } else if (ts.isBindingElement(node)) {
+    } else if (ts.isBindingElement(node) && node.name) { // the hole in [, b] has no name
       if (!isThis(node.parent.parent.initializer)) others.add((node.propertyName ?? node.name).text);
     } else if (ts.isClassElement(node) || ts.isObjectLiteralElement(node) || ts.isParameterPropertyDeclaration(node, node.parent)) {
       (ts.getCombinedModifierFlags(node) & ts.ModifierFlags.Private ? names : others).add(node.name?.text);
     }
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
-  ts.forEachChild(source, visit);
+  parsed.sourceFile.forEachChild(visit);
   return [...names].filter((name) => !others.has(name));
 }
 
@@ -48,7 +51,7 @@ const mangleCache = Object.fromEntries([
 for (const file of readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts") && !name.endsWith(".d.ts"))) {
   const text = readFileSync(`src/${file}`, "utf8");
   // Applications may extend Client, and a short name could collide with one of theirs.
-  const own = dirname(file) === "." && file !== "client.ts" ? privateNames(ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true)) : [];
+  const own = dirname(file) === "." && file !== "client.ts" ? privateNames(file, text) : [];
   const names = [...own, ...[...shared, ...prefixed, ...underscored].filter((name) => text.includes(name))];
   if (names.length === 0) continue;
   buildSync({

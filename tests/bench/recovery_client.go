@@ -40,7 +40,7 @@ func startRecoveryClient(ctx context.Context, name, python, url string, nodeURLs
 	self, selfErr := os.Executable()
 	token := blackbox.Sign(blackbox.AccessClaims(name, time.Now()), blackbox.JWTSecret)
 	args := slices.Concat(map[string][]string{
-		"TypeScript": {"node", "--no-warnings", "--experimental-websocket", "tests/bench/recovery.mjs"},
+		"TypeScript": {"node", "tests/bench/recovery.mjs"},
 		"Python":     {python, "tests/bench/recovery.py"},
 		"Go":         {self, recoveryArg},
 	}[name], []string{url, token}, nodeURLs)

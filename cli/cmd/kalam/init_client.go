@@ -48,7 +48,7 @@ func buildClientPackage(checkout string) (data []byte, err error) {
 	fmt.Fprintf(os.Stderr, "Building the TypeScript client in %s...\n", checkout)
 	output, err := exec.Command("make", "-s", "-C", checkout, "client", "BIN="+out).CombinedOutput()
 	if err != nil {
-		return nil, fmt.Errorf("make client, which needs Node 20 and npm, failed: %w\n%s", err, output)
+		return nil, fmt.Errorf("make client, which needs Node 26 and npm, failed: %w\n%s", err, output)
 	}
 	files, err := os.ReadDir(out)
 	if len(files) != 1 {

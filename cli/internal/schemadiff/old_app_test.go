@@ -37,7 +37,7 @@ type appWrite struct {
 }
 
 func startOldApp(t *testing.T, url string) *oldApp {
-	cmd := exec.Command("node", "--experimental-websocket", "--no-warnings", "testdata/old-app.mjs", url, "ana", appPassword)
+	cmd := exec.Command("node", "testdata/old-app.mjs", url, "ana", appPassword)
 	cmd.Stderr = os.Stderr
 	in, out := must(cmd.StdinPipe())(t), must(cmd.StdoutPipe())(t)
 	check(t, cmd.Start())

@@ -38,7 +38,6 @@ export function SnippetDialog({ snippet }: { snippet: Snippet }): JSX.Element {
       <p class="hint">
         Set KALAM_USER and KALAM_PASSWORD in the environment.
         {snippet.options.as && ` Acting for ${snippet.options.as} needs that account, or the role service or dba.`}
-        {snippet.live && language === "TypeScript" && " A live query needs Node 22 or later."}
         {snippet.live && language !== "TypeScript" && " This code runs the query once; the TypeScript code is live."}
       </p>
     </Dialog>

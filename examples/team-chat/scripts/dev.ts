@@ -1,7 +1,7 @@
 // `kalam dev` runs this once its database is ready. Without `kalam dev`, start.ts provides the database.
 import { createClient } from "@kalamdb/client";
 import { createServer } from "vite";
-import { addSampleData, samplePassword } from "./sample-data";
+import { addSampleData, samplePassword } from "./sample-data.ts";
 
 const { env } = process;
 if (env.KALAM_DEV_PROJECT) {

@@ -2,11 +2,11 @@
 // The app talks only to KalamDB, so in production it is just static files.
 import { resolve } from "node:path";
 import { build, createServer, preview } from "vite";
-import { installAssistant } from "./assistant";
-import { startDatabase } from "./database";
-import { startMailbox } from "./mailbox";
-import { addSampleData, samplePassword } from "./sample-data";
-import { startStandIn } from "./stand-in";
+import { installAssistant } from "./assistant.ts";
+import { startDatabase } from "./database.ts";
+import { startMailbox } from "./mailbox.ts";
+import { addSampleData, samplePassword } from "./sample-data.ts";
+import { startStandIn } from "./stand-in.ts";
 
 const { env } = process;
 const listen = { port: Number(env.PORT ?? 3000), strictPort: true };

@@ -36,7 +36,7 @@ export class App {
 
   async run(env = {}) {
     this.output = "";
-    this.process = spawn(process.execPath, ["--import", "tsx", "scripts/start.ts"], {
+    this.process = spawn(process.execPath, ["scripts/start.ts"], {
       cwd: folder,
       stdio: ["ignore", "pipe", "inherit"],
       env: {

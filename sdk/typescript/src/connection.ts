@@ -83,7 +83,7 @@ export class Connection implements Link {
     if (this.closed) throw new KalamError("CANCELLED", "the client was closed");
     if (!this.settings.WebSocket) {
       throw new KalamError("UNSUPPORTED",
-        "there is no WebSocket; use Node 22, --experimental-websocket or the WebSocket option");
+        "there is no WebSocket; pass a class as the WebSocket option");
     }
     this.tenants.add(t);
     void this.check(t);

@@ -38,7 +38,7 @@ export type Auth =
   };
 
 /**
- * The part of the WebSocket API that the client uses. Browsers, Node 22 and the `ws` package
+ * The part of the WebSocket API that the client uses. Browsers, Node and the `ws` package
  * implement it.
  */
 export interface SocketLike {
@@ -107,7 +107,7 @@ export interface ClientOptions {
    * Defaults to 20000.
    */
   pingIntervalMs?: number;
-  /** The WebSocket class to use on platforms that have none, such as Node 20. */
+  /** The WebSocket class to use on platforms that have none. */
   WebSocket?: SocketClass;
   /** Replaces the platform's `fetch`. */
   fetch?: typeof fetch;

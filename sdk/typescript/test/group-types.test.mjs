@@ -64,7 +64,7 @@ test("generated types cover members, groups, files and pending rows, and refuse 
   await consumer.kalam(server, "kalam schema ts --namespace app --out app.ts");
   consumer.write("program.ts", program(server.url));
   consumer.write("program.js", await consumer.bundle("program.ts"));
-  const printed = await consumer.run(process.execPath, "--experimental-websocket", "--no-warnings", "program.js");
+  const printed = await consumer.run(process.execPath, "program.js");
   const { live, members, all, own, cards, groups, roles, files, links } = JSON.parse(printed);
   assert.deepEqual([live, members, own, all].map((rows) => rows.map(({ name }) => name).join()), ["Ana", "Ana", "Ana", "Ana,Ben"]);
   assert.deepEqual([cards[0]._owner, groups[0].id, roles[0].role, files[0].id], ["g", "g", "writer", cards[0].photo]);

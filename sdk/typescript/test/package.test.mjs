@@ -54,7 +54,7 @@ test("the package, installed elsewhere", async (t) => {
     example("files.mjs");
     assert.match(await consumer.run(process.execPath, "files.mjs"), /12 of 12 bytes\nit was sunny\n.*notes\/today.txt/s);
     example("live.mjs");
-    const live = spawn(process.execPath, ["--experimental-websocket", "--no-warnings", "live.mjs"],
+    const live = spawn(process.execPath, ["live.mjs"],
       { cwd: consumer.dir, stdio: ["ignore", "pipe", "inherit"] });
     t.after(() => end(live));
     let out = "";

@@ -11,8 +11,8 @@ const within = Number(process.env.KALAM_TEST_FILE_MS ?? 600_000);
 const named = process.argv.slice(2);
 const files = named.length > 0 ? named : readdirSync(import.meta.dirname).sort()
   .filter((f) => f.endsWith(".test.mjs")).map((f) => join(import.meta.dirname, f));
-const flags = ["--experimental-websocket", "--no-warnings", "--test", `--test-timeout=${within}`];
-// .ci/find-failures reads TAP, which only older versions of Node print by default.
+const flags = ["--test", `--test-timeout=${within}`];
+// .ci/find-failures reads TAP, which Node does not print by default.
 if (!process.stdout.isTTY) flags.push("--test-reporter=tap");
 const jobs = Math.max(1, Number(process.env.KALAM_TEST_JOBS) || 1);
 const groups = new Set();

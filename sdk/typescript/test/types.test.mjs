@@ -64,7 +64,7 @@ test("kalam schema ts writes types that fit the values of every column type", as
 
   consumer.write("program.ts", program(server.url, tokenOf("alice")));
   consumer.write("program.js", await consumer.bundle("program.ts"));
-  const out = await consumer.run(process.execPath, "--experimental-websocket", "--no-warnings", "program.js");
+  const out = await consumer.run(process.execPath, "program.js");
   const rows = out.slice(0, out.lastIndexOf(" "));
   assert.equal(JSON.parse(rows).length, 4);
 
@@ -96,7 +96,7 @@ function withKysely(t) {
 
 async function runTypeScript(consumer, file) {
   consumer.write("bundle.js", await consumer.bundle(file));
-  return consumer.run(process.execPath, "--experimental-websocket", "--no-warnings", "bundle.js");
+  return consumer.run(process.execPath, "bundle.js");
 }
 
 const all = Object.values(columns);

@@ -12,7 +12,8 @@ const python = process.env.KALAM_TEST_PYTHON ?? join(repository, ".cache/python/
 /** The dependencies of the TypeScript client, in the versions that it is tested with. */
 export const modules = join(repository, "sdk/typescript/node_modules");
 export const require = createRequire(join(modules, "../"));
-export const ai = await import(pathToFileURL(join(modules, "ai/dist/index.mjs")));
+/** The version whose chunks the Python package supports. */
+export const ai = await import(pathToFileURL(join(modules, "ai-6/dist/index.mjs")));
 
 /** Runs Python until the test ends. */
 export function startPython(t, args, { cwd, env } = {}) {

@@ -39,7 +39,7 @@ test("the examples of AGENTS.md", async (t) => {
   await t.test("pass their tests", async () => assert.match(await project.run(0, "npm", "test"), /pass 3/));
   await t.test("do what the text says", async () => {
     cpSync(join(import.meta.dirname, "guide-claims.mjs"), join(project.dir, "claims.mjs"));
-    await project.run(0, process.execPath, "--experimental-websocket", "--test", "claims.mjs");
+    await project.run(0, process.execPath, "--test", "claims.mjs");
   });
   await t.test("work in a browser", { skip: noBrowser }, async (t) => {
     const page = await (await browser(t))(url);
