@@ -1,10 +1,10 @@
 package textsearch_test
 
 import (
+	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -55,11 +55,22 @@ func TestTokens_Terms(t *testing.T) {
 	}
 }
 
-// A new edition of Unicode adds letters, and so changes the terms of texts that contain them.
-func TestVersion_CoversTheUnicodeTables(t *testing.T) {
-	if textsearch.LatestVersion != 2 || unicode.Version != "15.0.0" || norm.Version != "15.0.0" {
-		t.Errorf("version %d is built with Unicode %s and %s; if the tables changed, add a version",
-			textsearch.LatestVersion, unicode.Version, norm.Version)
+// Terms are stored, so a new edition of Unicode must not change them. The checksums are those under Unicode 15.0.
+func TestTokens_AreStable(t *testing.T) {
+	t.Parallel()
+	want := map[int]uint32{1: 0x7bd2590, 2: 0x89c3a49c}
+	for version := 1; version <= textsearch.LatestVersion; version++ {
+		sum := crc32.NewIEEE()
+		a, err := textsearch.ForVersion("english", version)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for c := rune(0); c < 0x34000; c++ {
+			sum.Write([]byte(terms(a, strings.ReplaceAll("x a\u0301xB ABxx яx\u0301 x\u200cب", "x", string(c))) + "\xff"))
+		}
+		if got := sum.Sum32(); got != want[version] {
+			t.Errorf("the checksum of version %d is %#x; see package unicode15", version, got)
+		}
 	}
 }
 

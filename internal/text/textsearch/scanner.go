@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/kalamdb/kalamdb-go/internal/text/unicode15"
 )
 
 // scanner splits one text into tokens. Its methods that take yield report whether to continue.
@@ -172,7 +174,7 @@ func firstPart(word string) (length, gap int) {
 		case unicode.IsMark(r):
 			continue
 		case i > 0 && unicode.IsUpper(r) &&
-			(unicode.IsLower(previous) || startsLowerCase(word[i+utf8.RuneLen(r):])):
+			(unicode15.IsLower(previous) || startsLowerCase(word[i+utf8.RuneLen(r):])):
 			return i, 0
 		}
 		previous = r
@@ -185,5 +187,5 @@ func firstPart(word string) (length, gap int) {
 func startsLowerCase(s string) bool {
 	first, size := utf8.DecodeRuneInString(s)
 	second, _ := utf8.DecodeRuneInString(s[size:])
-	return unicode.IsLower(first) && unicode.IsLower(second)
+	return unicode15.IsLower(first) && unicode15.IsLower(second)
 }

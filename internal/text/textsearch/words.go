@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/kalamdb/kalamdb-go/internal/text/unicode15"
 )
 
 // charClass is the role of a character in splitting text into words.
@@ -44,7 +46,8 @@ func isASCIIWordChar(c byte) bool { return (c|0x20)-'a' < 26 || c-'0' < 10 }
 
 func classOf(r rune) charClass {
 	switch {
-	case r == '\u02bc': // an apostrophe that Unicode counts as a letter
+	case r == '\u02bc', // an apostrophe that Unicode counts as a letter
+		unicode15.IsNewer(r):
 		return separator
 	case r == '\u00ad', r == '\u200c', r == '\u200d', // soft hyphen and joiners
 		r == '\uff9e', r == '\uff9f', // half-width voicing marks

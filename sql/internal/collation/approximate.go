@@ -10,9 +10,14 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/kalamdb/kalamdb-go/internal/text/unicode15"
 )
 
 func (r Rules) approximateFold(c rune) rune {
+	if unicode15.IsNewer(c) {
+		return c
+	}
 	if r&IgnoreCase != 0 {
 		c = unicode.ToLower(unicode.ToUpper(c))
 	}
@@ -49,7 +54,8 @@ var accentBlocks = &unicode.RangeTable{R16: []unicode.Range16{
 func isAccent(c rune) bool { return unicode.Is(accentBlocks, c) && unicode.Is(unicode.Mn, c) }
 
 func isSymbol(c rune) bool {
-	return c >= utf8.RuneSelf && unicode.In(c, unicode.S, unicode.P, unicode.Z)
+	return c >= utf8.RuneSelf && unicode.In(c, unicode.S, unicode.P, unicode.Z) &&
+		!unicode15.IsNewer(c)
 }
 
 // approximatePrefix counts the two characters that stand for a symbol as one.
