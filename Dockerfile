@@ -1,6 +1,6 @@
 # Builds an image from a checkout: docker build -t kalamdb .
 # It has the layout of the released image, which packaging/dist/image.go writes without Docker.
-FROM docker.io/library/golang:1.26 AS build
+FROM docker.io/library/golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \

@@ -33,7 +33,7 @@ small: ## build bin/kalamdb-server-small, for one server without clouds, Redis a
 demo: build ## load real messages into a server of its own, with a live query running
 	@go run ./tests/e2e/demo/cmd/kalamdb-demo -bin $(BIN)/kalamdb-server
 
-team-chat: build sdk-build examples/team-chat/node_modules ## start the example app with sample data (needs Node 20 and npm)
+team-chat: build sdk-build examples/team-chat/node_modules ## start the example app with sample data (needs Node 26 and npm)
 	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
 
 test: build $(GOTESTSUM) ## run the quick tests; PKG=core/engine and TEST=TestName select some

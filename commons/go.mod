@@ -1,6 +1,6 @@
 module github.com/kalamdb/kalamdb-go/commons
 
-go 1.26
+go 1.27.0
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0
@@ -15,4 +15,5 @@ require (
 	github.com/stretchr/testify v1.12.1 // indirect
 	github.com/vmihailenco/tagparser/v2 v2.0.0 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
 )

@@ -26,7 +26,7 @@ VECTORS ?= 20000,200000
 bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN= is the folder of a PostgreSQL that has it
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^vectors$$' -vectors $(VECTORS)
 
-bench-retrieval: build python-tools ## measure and write only the retrieval figures of docs/reference/benchmarks.md (needs Python 3.11 with venv)
+bench-retrieval: build python-tools ## measure and write only the retrieval figures of docs/reference/benchmarks.md (needs Python 3.15 with venv)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python -record-retrieval docs/reference/benchmarks-retrieval.json
 	go run ./tests/tools/docgen
 
@@ -82,7 +82,7 @@ bench-mixes: build ## measure and write the capacity of six nodes for the other 
 	go run ./tests/tools/docgen
 
 recovery = go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python
-recovery: build sdk-build python-tools ## check how soon the three clients recover from faults of the network, in 5 minutes (needs root, Node 20 and Python 3.11)
+recovery: build sdk-build python-tools ## check how soon the three clients recover from faults of the network, in 5 minutes (needs root, Node 26 and Python 3.15)
 	@$(recovery) -only '^recovery$$'
 bench-recovery: build sdk-build python-tools ## run recovery, and write its figures in docs/reference/benchmarks.md
 	@$(recovery) -record-recovery docs/reference/benchmarks-recovery.json

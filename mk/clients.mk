@@ -1,37 +1,38 @@
 # The clients, the console, the examples and the site, and the suites with other people's programs.
 
-duckdb: build $(GOTESTSUM) ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
+duckdb: build $(GOTESTSUM) ## read files of the cold tier with DuckDB, too (needs Node 26 and npm)
 	cd tests/clients/foreign/duckdb && npm ci --no-fund --no-audit
 	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 $(call select,./tests/clients/foreign/folder)
 
 # The official Rust client, as it is published. cargo itself locks its folder and tracks the inputs.
 OFFICIAL := $(KALAM_CACHE)/cargo
-official: build $(GOTESTSUM) ## have the official Rust client use a server (needs cargo and a C compiler)
+official: build $(GOTESTSUM) ## have the official Rust client use a server (needs Rust 1.100 and a C compiler)
 	cargo build -j$(JOBS) --manifest-path tests/clients/official/client/Cargo.toml --target-dir $(OFFICIAL)
 	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 $(call select,./tests/clients/official)
 
-sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
+sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 26 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && npm pack --loglevel=error --pack-destination $(CURDIR)/$(BIN) && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) npm test
 
-sdk-build:
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
+sdk/typescript/node_modules: sdk/typescript/package-lock.json
+	cd sdk/typescript && npm ci --no-fund --no-audit --loglevel=error && touch node_modules
+sdk-build: sdk/typescript/node_modules
+	cd sdk/typescript && npm run -s build
 
-client: ## pack the TypeScript client into bin, without testing it (needs Node 20 and npm)
+client: sdk/typescript/node_modules ## pack the TypeScript client into bin, without testing it (needs Node 26 and npm)
 	@mkdir -p $(BIN)
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && \
-	    npm pack --loglevel=error --pack-destination $(abspath $(BIN))
+	cd sdk/typescript && npm pack --loglevel=error --pack-destination $(abspath $(BIN))
 
-providers: build sdk-build ## test sign-in, webhooks, mail and push against local services (needs Node 20, npm and Chromium)
+providers: build sdk-build ## test sign-in, webhooks, mail and push against local services (needs Node 26, npm and Chromium)
 	cd tests/clients/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
-nextjs: build sdk-build ## test the React hooks with React 18 and 19, and in a Next.js build (needs Node 20, npm and Chromium)
+nextjs: build sdk-build ## test the React hooks with React 18 and 19, and in a Next.js build (needs Node 26, npm and Chromium)
 	cd tests/clients/nextjs && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 # The client is tus-js-client, as it is published.
-verify-uploads: build ## upload a gigabyte over 100 cut connections, and look for what is sent again (needs Node 20 and npm)
+verify-uploads: build ## upload a gigabyte over 100 cut connections, and look for what is sent again (needs Node 26 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) \
 	    KALAM_UPLOAD_MB=1024 KALAM_UPLOAD_CUTS=100 npm test -- test/tus.test.mjs
 
@@ -39,14 +40,14 @@ examples/team-chat/node_modules: examples/team-chat/package-lock.json
 	cd examples/team-chat && npm ci --loglevel=error && touch node_modules
 
 # The tests of chat build the client, which the others need too.
-example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the templates, in Chromium (needs Node 20, npm and Chromium)
+example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the templates, in Chromium (needs Node 26, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm run test:schema
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/*.test.mjs \
 	    tests/clients/templates/react.test.mjs tests/clients/templates/guide.test.mjs
 
-templates: build sdk-build ## check the templates' types, migrations and rules; KALAM_REWRITE=1 generates their files again (needs Node 20 and npm)
+templates: build sdk-build ## check the templates' types, migrations and rules; KALAM_REWRITE=1 generates their files again (needs Node 26 and npm)
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) node sdk/typescript/test/run.mjs tests/clients/templates/files.test.mjs
 
 PYTHON := $(CURDIR)/.cache/python/bin
@@ -56,14 +57,14 @@ python-tools:
 
 # With CI=true, the summary of pytest has whole messages.
 PYTEST = cd sdk/python && CI=true KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no
-python: build lint-python ## check the Python package and test it against a server (needs Python 3.11 with venv)
+python: build lint-python ## check the Python package and test it against a server (needs Python 3.15 with venv)
 	$(PYTEST)
 
-python-chat: build sdk-build python-tools ## compare Python's chat route with TypeScript's, and use its agents in Chromium (needs Python 3.11 with venv, Node 20, npm and Chromium)
+python-chat: build sdk-build python-tools ## compare Python's chat route with TypeScript's, and use its agents in Chromium (needs Python 3.15 with venv, Node 26, npm and Chromium)
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_PYTHON=$(PYTHON)/python \
 	    node sdk/typescript/test/run.mjs $(wildcard tests/clients/python-chat/*.test.mjs)
 
-lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
+lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 26, npm and Python 3.15)
 	@$(MAKE) -s -C tests/clients/mysqlclients lint
 	cd examples/team-chat && npm run -s check
 	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc
@@ -91,7 +92,7 @@ real-model: build $(GOTESTSUM) ## run the assistant template with llama.cpp, Oll
 	@KALAM_TEST_MODELS=$(CURDIR)/.cache/real-model $(call gotest,$@,testname) -count=1 ./tests/clients/realmodel
 
 # The SDKs are not cached, because only the newest ones have the latest announcements.
-model-names: python-tools ## check the models of docs/data/model-providers.md against the providers' newest SDKs (needs Python 3.11 with venv)
+model-names: python-tools ## check the models of docs/data/model-providers.md against the providers' newest SDKs (needs Python 3.15 with venv)
 	rm -rf $(BIN)/model-sdks
 	$(PYTHON)/pip install -q --no-compile --no-deps --disable-pip-version-check --target $(BIN)/model-sdks openai anthropic google-genai
 	$(PYTHON)/python tests/clients/modelnames/check.py docs/data/model-providers.md $(BIN)/model-sdks
@@ -100,7 +101,7 @@ rename-model: ## replace the model FROM= with TO= in the templates, examples, gu
 	@tests/clients/modelnames/rename '$(FROM)' '$(TO)'
 
 SITE_TOOLS := .cache/site/bin
-site: lint-site ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.11 with venv)
+site: lint-site ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.15 with venv)
 	$(SITE_TOOLS)/mkdocs build --config-file packaging/site/mkdocs.yml
 lint-site:
 	@.ci/cached site 'command -v python3; python3 -VV; cat packaging/site/requirements.txt' \
@@ -113,17 +114,17 @@ mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$
     $(call select,./tests/clients/mysqlclients,$(1))
 mysql-clients-install: $(GOTESTSUM)
 	@$(MAKE) -s -j5 -C tests/clients/mysqlclients all lint
-mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
+mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.15, Java 25, Maven, micromamba and Chromium)
 	@$(call mysqlclients,^TestKalamDB)
 mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)
 	@$(call mysqlclients,^TestMySQL)
 
-mysql-suites: django-suite sqlalchemy-suite mlflow-suite ## run Django's and SQLAlchemy's own tests and MLflow's migrations, and compare with MySQL 8.4 (needs KALAM_MYSQLD and Python 3.11); ONLY= selects tests
+mysql-suites: django-suite sqlalchemy-suite mlflow-suite ## run Django's and SQLAlchemy's own tests and MLflow's migrations, and compare with MySQL 8.4 (needs KALAM_MYSQLD and Python 3.15); ONLY= selects tests
 django-suite sqlalchemy-suite mlflow-suite: %-suite: build
 	@$(MAKE) -s -C tests/clients/mysqlclients shell
 	@$(MAKE) -s -C tests/sql/mysqlsuites $*
 	@$(MAKE) -s -C tests/sql/mysqlsuites lint SUITE=$*
 	@go run ./tests/sql/mysqlsuites -bin $(BIN)/kalamdb-server -cache '$(KALAM_CACHE)' $* $(ONLY)
 
-test-console: build console/node_modules ## use the web console in Chromium (needs Node 20 and npm)
+test-console: build console/node_modules ## use the web console in Chromium (needs Node 26 and npm)
 	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) npm test

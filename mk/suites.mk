@@ -68,7 +68,7 @@ test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules con
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
 	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node ../sdk/typescript/test/run.mjs test/costs.test.mjs
 	cd tests/clients/providers && npm ci --no-fund --no-audit --ignore-scripts && \
-	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test journey.test.mjs
+	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test --test-reporter=tap journey.test.mjs
 
 rolling: build former-server $(GOTESTSUM) ## test a rolling upgrade from the previous release, and a rollback
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/system/cluster,$(ROLLING))
@@ -122,7 +122,7 @@ random: ## run the random tests COUNT= times (default 20) from new seeds
 s3: short-bucket ## run only the tests on a real S3 server (built on first use: 1.5 minutes)
 	@$(call gotest,s3) -count=1 -run TestS3 ./store/object/... ./core/engine ./core/storage
 
-emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulators (needs Node 20 and npm)
+emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulators (needs Node 26 and npm)
 	@$(call gotool,internal/tools/gcs,fake-gcs-server)
 	@.ci/cached azurite 'cat internal/tools/azurite/package-lock.json' \
 	    'cp internal/tools/azurite/*.json "$$OUT"; cd "$$OUT"; npm ci --no-fund --no-audit --ignore-scripts --loglevel=error'

@@ -23,7 +23,7 @@ jobs:
       EVERYTHING: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     container:
       # .ci/install installs Debian's packages, as root.
-      image: golang:1.26-trixie
+      image: golang:1.27-trixie
       # The tests of packages use mounts and network namespaces, and others keep files in memory.
       options: --init --privileged --shm-size 6g
     steps:
@@ -33,6 +33,18 @@ jobs:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory '*'
+      # Debian's versions of these are too old.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: "26"
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-java@v4
+        if: env.EVERYTHING == 'true'
+        with:
+          distribution: temurin
+          java-version: "25"
       - name: Install what .ci/install does not
         if: env.EVERYTHING == 'true'
         run: apt-get update -qq && apt-get install -y -qq bzip2 rustup && rustup default stable
@@ -64,7 +76,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache-dependency-path: "*/go.sum"
       - name: govulncheck

@@ -200,9 +200,10 @@ func newServer(
 	other := &http.Server{
 		Handler: checkingHosts(s.api, c, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout: c.Server.IdleTimeout, MaxHeaderBytes: int(c.Limits.HeaderSize),
-		BaseContext: func(net.Listener) context.Context { return s.requests },
-		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		HTTP2:       http2Config(c.API.StreamWriteTimeout),
+		MaxHeaderValueCount: int(c.Limits.HeaderSize), // package front bounds their memory
+		BaseContext:         func(net.Listener) context.Context { return s.requests },
+		ErrorLog:            slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		HTTP2:               http2Config(c.API.StreamWriteTimeout),
 	}
 	s.mux = mux.NewServer(s.requests, mux.Options{
 		Handler: s.api, IdleTimeout: c.Server.IdleTimeout, WriteTimeout: c.API.StreamWriteTimeout,

@@ -24,7 +24,7 @@ func TestServer_largeHeadsShareABudget(t *testing.T) {
 			<-release
 		}
 		io.WriteString(w, "ok")
-	}, nil)
+	}, func(s *http.Server) { s.MaxHeaderValueCount = len(large) })
 	answered := func(head string) bool {
 		p := dial(t, addr)
 		defer p.Close()

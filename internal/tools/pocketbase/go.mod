@@ -1,7 +1,7 @@
 // PocketBase, which make bench-apps measures beside the server.
 module github.com/kalamdb/kalamdb-go/internal/tools/pocketbase
 
-go 1.26.2
+go 1.27.0
 
 tool github.com/pocketbase/pocketbase/examples/base
 

@@ -1,9 +1,9 @@
 module github.com/kalamdb/kalamdb-go/tests/clients/mysqlclients/testdata/gorm
 
-go 1.26.2
+go 1.27.0
 
 require (
-	gorm.io/driver/mysql v1.6.0
+	gorm.io/driver/mysql v1.6.1
 	gorm.io/gorm v1.31.2
 )
 
