@@ -496,8 +496,8 @@ func (m *tiers) sifted(n int, rows map[int]note, ids []int, id, room int) (
 	case n == 9: // what changes below the filter of the other side is another's
 		list := kept(func(n note) bool { return n.body < "2" })
 		return fmt.Sprintf("SELECT (SELECT COUNT(*) FROM chat.m WHERE body < '2'), COUNT(*) "+
-				"FROM chat.m WHERE id >= %d AND room + 0 >= 0", id), []string{fmt.Sprintf("%d %d", len(list),
-				len(slices.DeleteFunc(slices.Clone(ids), func(k int) bool { return k < id })))}
+			"FROM chat.m WHERE id >= %d AND room + 0 >= 0", id), []string{fmt.Sprintf("%d %d", len(list),
+			len(slices.DeleteFunc(slices.Clone(ids), func(k int) bool { return k < id })))}
 	}
 	list := kept(func(n note) bool {
 		return (n.room == room || n.room == 1) && strings.HasSuffix(n.body, "x")
