@@ -42,6 +42,20 @@ func TestSocket_of_an_acting_client_follows_the_login(t *testing.T) {
 	_ = socket.Close()
 }
 
+func TestSocket_refusal_that_is_cut_off_is_not_final(t *testing.T) {
+	t.Parallel()
+	p := &provider{}
+	p.signIn("ana")
+	c := serve(t, p, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", "200")
+		w.WriteHeader(http.StatusUnauthorized)
+		_, _ = io.WriteString(w, `{"status":"error","error":{"code":"TOKEN_EXP`)
+	})
+	if _, err := c.Socket(soon(t)); !errors.Is(err, client.ErrUnreachable) {
+		t.Errorf("got %v, want an error of the connection", err)
+	}
+}
+
 func TestCheckUser_requests_follow_the_provider(t *testing.T) {
 	t.Parallel()
 	for _, acting := range []bool{false, true} {

@@ -140,6 +140,10 @@ func (c *Client) dialWith(
 	if resp == nil || resp.StatusCode < http.StatusBadRequest {
 		return nil, c.unreachableAt(ctx, to.url, err)
 	}
-	body, _ := io.ReadAll(resp.Body) // in memory: the library keeps its first KiB
+	// The library has read the first KiB into memory, and drops the error of a broken connection.
+	body, _ := io.ReadAll(resp.Body)
+	if int64(len(body)) < min(resp.ContentLength, 1<<10) {
+		return nil, c.unreachableAt(ctx, to.url, io.ErrUnexpectedEOF)
+	}
 	return nil, readAnswer(resp.StatusCode, body, nil)
 }
