@@ -377,6 +377,11 @@ func (m *model) judge() {
 			m.t.Errorf("key %d: the history of %d operations is %v", key, len(m.h.ops[key]), res)
 		}
 	}
+	for _, n := range m.nodes { // the last one that was hurt may still be joining a shard
+		for s := range ident.ShardID(testShards) {
+			testkit.Eventually(m.t, "every node has every shard", func() bool { return n.log.Holds(s + 1) })
+		}
+	}
 	for pk, s := range m.h.inserts {
 		if rec, found := m.any().read(s, "b", pk); !found || string(rec.Payload) != pk {
 			m.t.Errorf("row %s of shard %d was acknowledged and is %+v %v", pk, s, rec, found)
