@@ -155,8 +155,11 @@ const (
 func (u *Upkeep) dueRewrites(ctx context.Context, v *store.View, t *ddl.Table,
 	part store.Partition, emit func(string) error,
 ) error {
-	if next, ok := u.nextCheck.Load(part.ID); ok && u.Now().Before(next.(time.Time)) {
-		return nil
+	if next, ok := u.nextCheck.Load(part.ID); ok {
+		// A longer pause was set by a clock that was ahead.
+		if left := next.(time.Time).Sub(u.Now()); left > 0 && left <= maxCheckPause {
+			return nil
+		}
 	}
 	entries, due := 0, false
 	for _, kind := range []string{job.Compact, job.Retain} {

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/futuretime"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -96,10 +97,17 @@ func (s *Scheduler) FlushAll(context.Context) error {
 }
 
 func (s *Scheduler) looked(t *ddl.Table) *looked {
-	at := s.tables[t.ID]
+	at, now := s.tables[t.ID], s.env.Now()
 	if at == nil {
-		at = &looked{at: s.env.Now(), look: s.env.Now()}
+		at = &looked{at: now, look: now}
 		s.tables[t.ID] = at
+	}
+	// A clock that was ahead must not put off flushes and maintenance.
+	if futuretime.IsAhead(at.at, now) {
+		at.at = now
+	}
+	if at.look.Sub(now) > maintainLooks*s.env.Every {
+		at.look = now
 	}
 	return at
 }

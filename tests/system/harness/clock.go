@@ -68,9 +68,13 @@ func (s strike) stepClock(ctx context.Context) error {
 	if err := s.heal(ctx); err != nil {
 		return err
 	}
-	err = s.await(ctx, "end its alarm", func(ctx context.Context) bool {
+	err = s.await(ctx, "have the right time and end its alarm", func(ctx context.Context) bool {
+		// The server reads its control file only every few milliseconds.
+		right, _ := s.value(ctx, fmt.Sprintf("SELECT COUNT(*) FROM (SELECT 1) AS one "+
+			"WHERE ABS(UNIX_TIMESTAMP() - %d) < 3", s.Now().Unix())) // it is asked again
 		health := s.page(ctx, "/readyz")
-		return strings.Contains(health, `"status"`) && !strings.Contains(health, "CLOCK_WRONG")
+		return right == "1" &&
+			strings.Contains(health, `"status"`) && !strings.Contains(health, "CLOCK_WRONG")
 	})
 	if err == nil {
 		err = s.checkClockSchema(ctx, version, step)
