@@ -257,3 +257,22 @@ func FuzzNew(f *testing.F) {
 		}
 	})
 }
+
+func TestGuard_refusesNoCommitFromBeforeACrash(t *testing.T) {
+	m := newMachine(t, timeguard.Options{})
+	var err error
+	if m.opts.Stored, err = m.Encode(); err != nil {
+		t.Fatal(err)
+	}
+	m.run(time.Minute) // the crash loses this time
+	written := m.commits.Now()
+	m.run(5 * time.Second)
+	floor := m.commits.Now()
+	m.offset, m.running = -20*time.Second, 0
+	m.start(floor)
+	m.run(time.Second)
+	m.offset = 0
+	if _, err := m.Leads().Check(written.Time(), m.Now()); err != nil {
+		t.Error(err)
+	}
+}

@@ -34,7 +34,8 @@ type record struct {
 
 	hold, minStep time.Duration
 	tracksCommits bool
-	version       int // counts the changes of the lists
+	sawCommitTime bool // since the start
+	version       int  // counts the changes of the lists
 }
 
 // step is a forward step of the trusted time that is not accepted yet.
@@ -166,6 +167,11 @@ func (r *record) setCommitTime(at time.Time) {
 	if change := ahead - wasAhead; change.Abs() >= r.minStep {
 		wrong = r.blameSkips(change)
 	}
+	// The first skip after a crash includes running time that was not stored, and so has commits.
+	if !r.sawCommitTime && jump >= r.minStep && wrong == &r.Skips[len(r.Skips)-1] {
+		wrong = nil
+	}
+	r.sawCommitTime = true
 	r.noteLead(wrong, jump < wasAhead/commitSlowdown && wasAhead-ahead >= r.minStep)
 	r.prune()
 }
