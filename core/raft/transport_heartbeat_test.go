@@ -90,11 +90,11 @@ func runRelayed(t *testing.T, name string, heartbeats bool, f func(*testing.T, r
 			check(t, err)
 			defer n.messages.Close()
 			n.messagesStalled = network.stalled
+			check(t, n.messages.SendMessageBatch(batchOf(1))) // at once, as dragonboat does
 			n.snapshot, err = n.GetSnapshotConnection(t.Context(), "node:1")
 			check(t, err)
 			defer n.snapshot.Close()
 			n.snapshotStalled = network.stalled
-			check(t, n.messages.SendMessageBatch(batchOf(1)))
 			<-time.After(time.Second)
 			f(t, n)
 		})

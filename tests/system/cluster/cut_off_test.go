@@ -70,7 +70,7 @@ func TestCluster_CutOff(t *testing.T) {
 	if _, err := blackbox.Dial(ctx, c.Node(3).URL, nil); err == nil {
 		t.Error("the node accepts a WebSocket")
 	}
-	bind(2, 2)
+	moved := bind(2, 2)
 	testkit.Eventually(t, "all nodes report the fault", func() bool {
 		return statuses(t, c.Node(1)) == "healthy degraded 200" &&
 			statuses(t, c.Node(2)) == "healthy degraded 200" &&
@@ -92,4 +92,6 @@ func TestCluster_CutOff(t *testing.T) {
 	c.Settle()
 	testkit.WantRows(t, root, "SELECT n FROM app.ana.exits", []string{"2"})
 	testkit.WantRows(t, root, "SELECT id FROM app.ana.online", []string{"2"})
+	moved.Close() // its last statement needs a majority, so it must run before the nodes stop
+	await("SELECT 1 FROM app.ana.exits WHERE n = 3 AND NOT EXISTS (SELECT 1 FROM app.ana.online)")
 }

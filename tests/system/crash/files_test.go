@@ -158,8 +158,7 @@ func TestFiles(t *testing.T) {
 	}
 	// What is left of uploads is swept after minutes, and what readers may still read.
 	for _, ahead := range []string{"1h", "2h", "3h"} {
-		s.SetEnv("FAILPOINT_CLOCK=" + ahead)
-		s.SetEnv("KALAMDB_RETENTION_CLOCK_HOLD=0")
+		s.SetEnv("FAILPOINT_CLOCK="+ahead, "KALAMDB_RETENTION_CLOCK_HOLD=0")
 		s.Kill()
 		if err := s.Restart(t.Context()); err != nil {
 			t.Fatal(err)
