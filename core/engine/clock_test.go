@@ -148,5 +148,5 @@ func testClusterOutvotedClock(t *testing.T) {
 	walls[1].set(0)
 	ns.start(1, ns.list, false)
 	awaitAlarms(t, ns.engine(1))
-	ns.until(3, alice, "SELECT COUNT(*) FROM app.s WHERE _updated < NOW() + INTERVAL 2 SECOND", "4")
+	ns.until(3, alice, "SELECT COUNT(*) FROM app.s WHERE _updated < NOW() + INTERVAL 2 SECOND", "[4 ]")
 }
