@@ -16,7 +16,8 @@ import type { Subscription } from "../subscription.js";
 import { resolveQuery, type Pending, type Returned, type TypedEvent, type TypedQuery } from "../typed.js";
 import { encodeExactly, type Param, type Row } from "../values.js";
 import { warn } from "../warn.js";
-import type { Json, WireTokens } from "../wire.js";
+import type { Json } from "../wire.js";
+import { AccountChanges, storeName } from "./account-changes.js";
 import type { AppSchema } from "./app-schema.js";
 import { Authors } from "./authors.js";
 import { notStored } from "./cache.js";
@@ -30,10 +31,8 @@ import { evictOtherStores, isKeyValueStore } from "./key-value-store.js";
 import { PagedList, type List, type ListOptions, type OnListRows } from "./list.js";
 import { endsAccess, LocalLive, type Host } from "./live.js";
 import { planWrite, recordOf, type Mutable, type OutboxOptions } from "./mutation.js";
-import { PendingLogouts } from "./pending-logouts.js";
 import { awaitRealKey, replaceInCall, replaceInQuery, withAwaitedKeys } from "./real-keys.js";
 import { firstKey, tablesOf } from "./row-keys.js";
-import { SavedLogin } from "./saved-login.js";
 import { SchemaWatch } from "./schema-watch.js";
 import { Session, type Account } from "./session.js";
 import { isTemporary } from "./sql/expression.js";
@@ -86,8 +85,7 @@ export class OfflineClient extends Client {
   readonly schemaWatch: SchemaWatch;
   private readonly writeChanges = new Listeners();
   private readonly host: Host;
-  private readonly savedLogin: SavedLogin | undefined;
-  private readonly pendingLogouts: PendingLogouts | undefined;
+  private readonly accountChanges: AccountChanges;
   /** The session of the last user. It stays, suspended, when their login ends. */
   private session: Session | undefined;
   /** The store of each user who has signed in, by name. What is only in memory waits there for their next login. */
@@ -96,7 +94,6 @@ export class OfflineClient extends Client {
   private closed = false;
   /** Aborts the requests that the client makes by itself. */
   private readonly closing = new AbortController();
-  private wiping: Promise<void> | undefined;
   private reporting = false;
   /** A report of the writes waits for `comparing`. */
   private withheld = false;
@@ -146,21 +143,19 @@ export class OfflineClient extends Client {
         return this.signedIn && !this.authors.otherUser ? this.session : undefined;
       },
     };
-    if (saveLogin) {
-      const storage = withEviction(saveLogin, () => this.session?.store.evictionSteps ?? [() => this.evictOtherStores()]);
-      const saved = this.savedLogin = new SavedLogin(storage, this.settings, this.auth);
+    this.accountChanges = new AccountChanges({
+      settings: this.settings, login: this.auth, signal: this.closing.signal,
+      storage: saveLogin ? withEviction(saveLogin, () => this.session?.store.evictionSteps ?? [() => this.evictOtherStores()]) : undefined,
       // A browser ends its Web Push by itself, so no token has to stay in localStorage after a logout.
-      if (options.saveLogin || !globalThis.PushManager) {
-        this.pendingLogouts = new PendingLogouts(storage, {
-          settings: this.settings, login: this.auth, signal: this.closing.signal,
-          logout: () => this.logout(), deleteStore: (name) => this.deleteUnusedStore(name),
-        });
-      }
-      this.settings.onTokens = (tokens) => {
-        saved.save(tokens);
-        return options.onTokens?.(tokens);
-      };
-    }
+      savesLogouts: Boolean(options.saveLogin) || !globalThis.PushManager,
+      stores: () => options.store ?? defaultStore(), wasOpened: (name) => this.stores.has(name),
+      takeSession: () => {
+        const { session } = this;
+        this.session = undefined;
+        return session;
+      },
+      endLogin: () => super.logout(),
+    });
     this.auth.changes.add(() => this.followLogin());
     this.statusChanges.add(() => {
       if (!this.status.connected) return;
@@ -405,7 +400,7 @@ export class OfflineClient extends Client {
    * for good, so ask the user first. It keeps a login that can be read, and rejects while the storage is locked.
    */
   async discardSavedLogin(): Promise<void> {
-    await this.savedLogin?.discard();
+    await this.accountChanges.savedLogin?.discard();
   }
 
   /**
@@ -413,31 +408,13 @@ export class OfflineClient extends Client {
    * can't be removed, or the server can't be reached. On a phone, the client tells the server when the network
    * returns, or at its next start.
    */
-  override async logout(): Promise<void> {
-    if (this.auth.loading) await this.auth.loginRead(); // the saved login is the one to end
-    const { session } = this;
-    this.session = undefined;
-    const wiped = session?.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed"));
-    this.wiping = wiped?.catch(() => undefined); // reported below
-    if (session) this.pendingLogouts?.trackDeletion(this.storeName(session.account), wiped!);
-    const ended = this.pendingLogouts?.track(() => super.logout()) ?? super.logout();
-    const results = await Promise.allSettled([this.savedLogin?.confirmRemoval(), wiped, ended]);
-    for (const result of results) if (result.status === "rejected") throw asError(result.reason);
+  override logout(): Promise<void> {
+    return this.accountChanges.logout();
   }
 
   /** Gives a guest an address and a password. If the response is lost, call it again: it then logs in with them. */
-  override async upgrade(email: string, password: string): Promise<SignupResult> {
-    const accept = this.auth.expect();
-    try {
-      return await super.upgrade(email, password);
-    } catch (error) {
-      const account = this.session?.account;
-      if (!account || (error as KalamError).code !== "INVALID_CREDENTIALS") throw error;
-      // An upgrade ends the guest's login. Another account would leave the unsent writes behind.
-      const login = await this.auth.send<WireTokens>("login", { user: email, password });
-      if (login.user.id !== account.id || login.user.created_at !== account.created_at) throw error;
-      return accept(login);
-    }
+  override upgrade(email: string, password: string): Promise<SignupResult> {
+    return this.accountChanges.upgrade(this.session?.account, email, password, () => super.upgrade(email, password));
   }
 
   /** Also closes lists and inboxes, and stops sending. The promises of pending writes reject, but stored ones are sent by the next client. */
@@ -450,7 +427,7 @@ export class OfflineClient extends Client {
     this.session?.close(clientClosed());
     this.session = undefined;
     for (const store of this.stores.values()) store.close();
-    this.savedLogin?.close();
+    this.accountChanges.savedLogin?.close();
     this.stopListening?.();
     super.close();
   }
@@ -559,26 +536,14 @@ export class OfflineClient extends Client {
     this.reportWrites();
   }
 
-  private storeName(account: Account): string {
-    return `kalamdb ${this.settings.url} ${account.created_at ?? "-"} ${account.id}`;
-  }
-
-  private async deleteUnusedStore(name: string): Promise<void> {
-    const open = this.options.store ?? defaultStore();
-    if (!open || this.stores.has(name)) return;
-    const deletion = new GuardedStore(() => open(name), silenceMs, this.wiping).destroy();
-    this.wiping = deletion.catch(() => undefined); // reported below
-    await deletion;
-  }
-
   private openSession(account: Account): Session {
-    const name = this.storeName(account);
-    this.pendingLogouts?.cancelDeletion(name);
+    const name = storeName(this.settings, account);
+    this.accountChanges.cancelDeletion(name);
     const open = this.options.store ?? defaultStore();
     const previous = this.stores.get(name);
     previous?.close();
     const primary = !open && previous ? previous.primary
-      : new GuardedStore(open ? () => open(name) : memoryStore, Math.min(silenceMs, this.settings.requestTimeoutMs), this.wiping);
+      : new GuardedStore(open ? () => open(name) : memoryStore, Math.min(silenceMs, this.settings.requestTimeoutMs), this.accountChanges.wiping);
     const eviction = new Eviction(primary, () => this.evictOtherStores(name), this.host.lives);
     const store = new FallbackStore(primary,
       { shared: open === indexedDBStore, holdsBlobs: !isKeyValueStore(open), evictionSteps: eviction.steps }, previous);
