@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildSync } from "esbuild";
 import { createClient } from "../dist/index.js";
-import { createOfflineClient } from "../dist/offline/index.js";
+import { createOfflineClient, keyValueStore } from "../dist/offline/index.js";
 import { secureStorage } from "../dist/react-native/index.js";
 import { noBrowser, pages } from "./browser.mjs";
 import { appServer, Device, secret } from "./device.mjs";
@@ -201,10 +201,164 @@ test("a logout during which the app is ended is completed by the next start", as
   }
 });
 
+test("a phone whose app is ended", async (t) => {
+  const { server } = await setUp(t);
+  const cantWrite = (operation) => operation !== "get";
+  /** A phone with a keychain. `kill` freezes both storages for the running app, and closes it. */
+  const phoneOf = (t) => {
+    const [device, keychain] = [new Device(t, server), storageOf()];
+    const phone = { device, keychain, cleared: [] };
+    phone.start = () => {
+      let isAlive = true;
+      const untilKilled = (storage) => Object.fromEntries(["getItem", "setItem", "removeItem", "getAllKeys"].map((name) =>
+        [name, async (...args) => (isAlive ? storage[name](...args) : assert.fail("the app was ended"))]));
+      const db = device.client({
+        saveLogin: untilKilled(keychain), store: keyValueStore(untilKilled(device.storage)), maxAttempts: 1,
+        onLogout: (user) => (isAlive ? phone.cleared.push(user) : assert.fail("the app was ended")),
+        fetch: (url, init) => (isAlive ? device.fetch(url, init) : Promise.reject(new TypeError("the app was ended"))),
+      });
+      phone.kill = () => {
+        isAlive = false;
+        db.close();
+      };
+      return db;
+    };
+    /** Starts the app again, and returns the id of the first user that it reports. */
+    phone.restart = () => {
+      phone.kill();
+      keychain.fails = () => false;
+      phone.db = phone.start();
+      return new Promise((done) => phone.db.onAuth((user) => done(user?.id)));
+    };
+    phone.db = phone.start();
+    return phone;
+  };
+  /** Leaves a write in the store, which the server never gets. */
+  const queueWrite = async ({ db, device }) => {
+    device.intercept = ({ body }) => (body.includes("INSERT") ? Promise.reject(new TypeError("offline")) : undefined);
+    const write = db.mutate("INSERT INTO m VALUES (1)");
+    write.catch(() => undefined);
+    await write.stored;
+  };
+  const hasWrite = ({ device }) => [...device.items.values()].join().includes("INSERT");
+  const isEmpty = ({ device, keychain }) => until(() => device.items.size + keychain.items.size === 0, "an empty phone");
+
+  await t.test("has no guest whose login was not saved", async (t) => {
+    const phone = phoneOf(t);
+    const users = [];
+    phone.db.onAuth((user) => users.push(user?.id));
+    phone.keychain.fails = (operation) => operation === "set";
+    await assert.rejects(phone.db.signInAsGuest(), { ...unavailable, message: /unlock the device/ });
+    await assert.rejects(phone.db.mutate("INSERT INTO m VALUES (1)"), { code: "AUTH_REQUIRED" });
+    assert.deepEqual(users, [undefined]);
+    phone.keychain.fails = () => false;
+    const [{ id }, second] = await Promise.all([phone.db.signInAsGuest(), phone.db.signInAsGuest()]);
+    assert.deepEqual([second.id, await phone.restart()], [id, id]);
+  });
+
+  await t.test("is not the previous user again if the next one's login was not saved", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.login("ana", secret);
+    await queueWrite(phone);
+    phone.keychain.fails = cantWrite;
+    await phone.db.login("ben", secret);
+    await phone.db.me();
+    assert.equal(await phone.restart(), undefined);
+    await until(() => phone.keychain.items.size === 0, "an empty keychain");
+    assert.deepEqual([hasWrite(phone), phone.cleared], [true, []]);
+    await phone.db.login("ana", secret);
+    assert.equal(await phone.restart(), "ana");
+  });
+
+  await t.test("stays logged out although the keychain could not be written, and ends the login", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.login("ana", secret);
+    const tokens = JSON.parse(phone.keychain.text());
+    phone.device.setOnline(false);
+    phone.keychain.fails = cantWrite;
+    await assert.rejects(phone.db.logout());
+    assert.equal(await phone.restart(), undefined);
+    await until(() => phone.keychain.text().includes("refreshTokens") && phone.keychain.items.size === 1, "only the logout is saved");
+    phone.device.setOnline(true);
+    assert.equal(await phone.restart(), undefined);
+    await isEmpty(phone);
+    await assert.rejects(createClient({ url: server.url, auth: { tokens } }).me(), { code: "INVALID_CREDENTIALS" });
+  });
+
+  await t.test("completes a logout after its first write to the device, whichever that is", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.login("ana", secret);
+    await queueWrite(phone);
+    let kill = phone.kill;
+    for (const storage of [phone.keychain, phone.device.storage]) {
+      for (const name of ["setItem", "removeItem"]) {
+        const change = storage[name];
+        storage[name] = async (key, value) => {
+          const changed = change(key, value);
+          if (key.includes("log")) kill();
+          await changed;
+        };
+      }
+    }
+    await assert.rejects(phone.db.logout());
+    kill = () => undefined;
+    assert.deepEqual([hasWrite(phone), await phone.restart()], [true, undefined]);
+    await isEmpty(phone);
+    assert.deepEqual(phone.cleared, ["ana"]);
+  });
+
+  await t.test("completes a deletion of the account whose response was lost", async (t) => {
+    const phone = phoneOf(t);
+    const { id } = await phone.db.signInAsGuest();
+    await queueWrite(phone);
+    const { intercept } = phone.device;
+    phone.device.intercept = async (init) => {
+      if (!init.body.includes("ERASE")) return intercept(init);
+      assert.ok((await fetch(`${server.url}/v1/api/sql`, init)).ok);
+      phone.kill();
+      throw new TypeError("the response was lost");
+    };
+    await assert.rejects(phone.db.deleteAccount());
+    assert.ok(hasWrite(phone));
+    await phone.restart();
+    await isEmpty(phone);
+    assert.deepEqual(phone.cleared, [id]);
+  });
+
+  await t.test("loses nothing by a deletion that the server never got, even if the login then ends", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.login("ben", secret);
+    await queueWrite(phone);
+    phone.device.intercept = () => Promise.reject(new TypeError("offline"));
+    await assert.rejects(phone.db.deleteAccount(), { code: "UNREACHABLE" });
+    assert.equal(await phone.restart(), "ben");
+    await phone.db.me();
+    await createClient({ url: server.url, auth: { tokens: JSON.parse(phone.keychain.text()) } }).logout();
+    await phone.restart();
+    await assert.rejects(phone.db.me(), { code: "INVALID_CREDENTIALS" });
+    await until(() => phone.keychain.items.size === 0, "an empty keychain");
+    assert.equal(await phone.restart(), undefined);
+    assert.deepEqual([hasWrite(phone), phone.cleared], [true, []]);
+  });
+
+  await t.test("forgets a deletion that the server has refused", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.login("ben", secret);
+    await queueWrite(phone);
+    const refusal = { status: "error", error: { code: "PERMISSION_DENIED", message: "not allowed", retryable: false } };
+    const { intercept } = phone.device;
+    phone.device.intercept = (init) => (init.body.includes("ERASE") ? Response.json(refusal, { status: 403 }) : intercept(init));
+    await assert.rejects(phone.db.deleteAccount(), { code: "PERMISSION_DENIED" });
+    await until(() => ![...phone.device.items.values()].join().includes("erasing"), "no record of the deletion");
+    assert.deepEqual([await phone.restart(), hasWrite(phone), phone.cleared], ["ben", true, []]);
+  });
+});
+
 for (const rotates of ["false", "true"]) {
   test(`a logout without a network, with rotation ${rotates}`, async (t) => {
     const { server, start } = await setUp(t, {
-      KALAMDB_AUTH_ROTATE_REFRESH_TOKENS: rotates, KALAMDB_FLOWS_PUSH_EXPO: "true", KALAMDB_FLOWS_PUSH_EXPO_URL: "http://127.0.0.1:1", // nothing is sent
+      KALAMDB_AUTH_ACCESS_TTL: "2s", KALAMDB_AUTH_ROTATE_REFRESH_TOKENS: rotates,
+      KALAMDB_FLOWS_PUSH_EXPO: "true", KALAMDB_FLOWS_PUSH_EXPO_URL: "http://127.0.0.1:1", // nothing is sent
     });
     const keychain = storageOf();
     const storage = secureStorage(secureStoreOf(keychain));
@@ -231,6 +385,23 @@ for (const rotates of ["false", "true"]) {
       await assert.rejects(db.logout(), { code: "UNREACHABLE" });
       network = fetch;
       db.wake();
+      await completed();
+    });
+
+    await t.test("ends them after the access token has expired, and after a suspension", async () => {
+      const db = await subscribed();
+      const { accessToken } = JSON.parse(keychain.text());
+      network = offline;
+      await assert.rejects(db.logout(), { code: "UNREACHABLE" });
+      db.close();
+      const isRefused = () => createClient({ url: server.url, auth: { token: accessToken } }).me().then(() => false, () => true);
+      await until(isRefused, "the access token has expired");
+      const suspended = { status: "error", error: { code: "ACCOUNT_SUSPENDED", message: "suspended", retryable: false } };
+      network = async () => {
+        network = fetch;
+        return Response.json(suspended, { status: 403 });
+      };
+      open();
       await completed();
     });
 
@@ -356,7 +527,7 @@ test("useAuth is loading, with an error, while the login can't be read", { skip:
   const [{ text }] = buildSync({ bundle: true, write: false, stdin: { resolveDir: import.meta.dirname, contents: `
     import { createElement as h } from "react";
     import { createRoot } from "react-dom/client";
-    import { createOfflineClient } from "../dist/offline/index.js";
+    import { createOfflineClient, keyValueStore } from "../dist/offline/index.js";
     import { KalamProvider, useAuth } from "../dist/react.js";
     const getItem = async () => (window.unlocked ? null : Promise.reject(new Error("locked")));
     const client = createOfflineClient({ url: location.origin, store: false, saveLogin: { getItem } });

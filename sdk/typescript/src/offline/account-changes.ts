@@ -1,8 +1,11 @@
-import type { Login, SignupResult } from "../auth.js";
-import { asError, KalamError } from "../errors.js";
-import type { Settings } from "../options.js";
-import type { WireTokens } from "../wire.js";
+import { isRefusal, Login, type SignupResult } from "../auth.js";
+import { asError, KalamError, LoginChanged } from "../errors.js";
+import type { Settings, Tokens } from "../options.js";
+import { warn } from "../warn.js";
+import type { User, WireTokens } from "../wire.js";
+import { withEviction, type EvictionStep } from "./eviction.js";
 import { GuardedStore, silenceMs } from "./guarded-store.js";
+import { LogoutRecord, type Deletion } from "./logout-record.js";
 import { PendingLogouts } from "./pending-logouts.js";
 import { SavedLogin } from "./saved-login.js";
 import type { Account, Session } from "./session.js";
@@ -15,13 +18,15 @@ export interface AccountHost {
   /** Aborts when the client is closed. */
   signal: AbortSignal;
   /** Where the login is saved. */
-  storage: KeyValueStorage | undefined;
+  storage: KeyValueStorage | false;
   /** Whether unfinished logouts are saved for the next start. */
   savesLogouts: boolean;
-  /** Returns the function that opens stores, or false if there is none. */
+  onLogout: ((user: string) => unknown) | undefined;
+  evictionSteps(): EvictionStep[];
+  /** Opens the store that all users of the device share. */
+  openDeviceStore(): Store | undefined;
+  /** Returns the function that opens users' stores, or false if there is none. */
   stores(): false | ((name: string) => Store);
-  /** Reports whether a store's user has signed in since the start. */
-  wasOpened(name: string): boolean;
   /** Returns the last user's session, and makes the client forget it. */
   takeSession(): Session | undefined;
   /** The logout of a client without a store. */
@@ -33,44 +38,70 @@ export function storeName(settings: Settings, account: Account): string {
   return `kalamdb ${settings.url} ${account.created_at ?? "-"} ${account.id}`;
 }
 
-/** Logs out, upgrades a guest, and deletes the stores of users who have logged out. */
+/**
+ * Creates and upgrades guests, logs out, and deletes the data of users who have logged out.
+ *
+ * A phone's app can be ended at any moment, and its keychain fails while it is locked. So a logout is
+ * first noted in a LogoutRecord, and its token in PendingLogouts. Only then is the saved login removed
+ * and the server told: after either of those, an unrecorded logout would look like a login that has
+ * expired, whose unsent writes are kept. A phone reads the record before it uses a saved login.
+ */
 export class AccountChanges {
   readonly savedLogin: SavedLogin | undefined;
   /** Resolves when the last deletion of a store has ended. A store is opened only after that. */
   wiping: Promise<void> | undefined;
+  private readonly record: LogoutRecord;
   private readonly pendingLogouts: PendingLogouts | undefined;
+  /** Resolves when the device has tried to record the last logout. */
+  private recorded: Promise<unknown> | undefined;
+  /** The name of the store of the user who has signed in last. */
+  private current: string | undefined;
+  private newGuest: Promise<User> | undefined;
+  /** How many calls of deleteAccount are running. */
+  private erasures = 0;
+  /** The logout that has followed an erasure whose response was lost. */
+  private erased: Promise<void> | undefined;
 
   constructor(private readonly host: AccountHost) {
     const { settings, login, signal, storage } = host;
+    const isDurable = storage && host.savesLogouts;
+    const record = this.record = new LogoutRecord(isDurable ? host.openDeviceStore() : undefined, host.evictionSteps, signal, settings.lifecycle);
     if (!storage) return;
-    const saved = this.savedLogin = new SavedLogin(storage, settings, login);
-    if (host.savesLogouts) {
-      this.pendingLogouts = new PendingLogouts(storage, {
-        settings, login, signal, logout: () => this.logout(), deleteStore: (name) => this.deleteUnusedStore(name),
-      });
-    }
+    const evicting = withEviction(storage, host.evictionSteps);
+    const saved = this.savedLogin = new SavedLogin(evicting, settings, login, {
+      loading: record.loading, recorded: () => this.recorded,
+      rejects: (tokens) => this.rejects(tokens), onSaved: () => record.change(() => ({ signedOut: [] })),
+    });
+    if (isDurable) this.pendingLogouts = new PendingLogouts(evicting, { settings, login, signal, logout: host.endLogin });
     const { onTokens } = settings;
     settings.onTokens = (tokens) => {
+      if (tokens) this.noteTokens(tokens);
       saved.save(tokens);
       return onTokens?.(tokens);
     };
+    if (record.loading) void Promise.all([login.loading, record.loading]).then(() => this.resume());
   }
 
-  /** The store's user has signed in again. */
-  cancelDeletion(name: string): void {
-    this.pendingLogouts?.cancelDeletion(name);
+  /** The store's user is signed in, so nothing of theirs is to be deleted. */
+  noteSignIn(name: string): void {
+    this.current = name;
+    this.record.change(({ signedOut, deleting, erasing }) => ({
+      signedOut: signedOut.filter((other) => other !== name), deleting: deleting.filter(({ store }) => store !== name),
+      erasing: erasing === name ? name : undefined,
+    }));
   }
 
-  async logout(): Promise<void> {
-    const { host } = this;
-    if (host.login.loading) await host.login.loginRead(); // the saved login is the one to end
-    const session = host.takeSession();
-    const wiped = session?.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed"));
-    this.wiping = wiped?.catch(() => undefined); // reported below
-    if (session) this.pendingLogouts?.trackDeletion(storeName(host.settings, session.account), wiped!);
-    const ended = this.pendingLogouts?.track(() => host.endLogin()) ?? host.endLogin();
-    const results = await Promise.allSettled([this.savedLogin?.confirmRemoval(), wiped, ended]);
-    for (const result of results) if (result.status === "rejected") throw asError(result.reason);
+  /** Logs out if the end of the login shows that the server has erased the account, as it was asked to. */
+  noteLoginEnd(error: KalamError): void {
+    if (!this.current || this.record.state.erasing !== this.current || !isUnknownAccount(error)) return;
+    this.erased = this.logout();
+    this.erased.catch((thrown) => warn(asError(thrown).message));
+  }
+
+  async signInAsGuest(): Promise<User> {
+    const { savedLogin: saved, host: { login } } = this;
+    if (!saved?.isOnPhone) return login.guest();
+    return await login.liveUser() ?? (this.newGuest ??= this.createGuest(saved).finally(() => (this.newGuest = undefined)));
   }
 
   /** Calls `request`. If an earlier call has already upgraded the guest, it logs in with the new password. */
@@ -87,11 +118,117 @@ export class AccountChanges {
     }
   }
 
-  private async deleteUnusedStore(name: string): Promise<void> {
-    const open = this.host.stores();
-    if (!open || this.host.wasOpened(name)) return;
-    const deletion = new GuardedStore(() => open(name), silenceMs, this.wiping).destroy();
-    this.wiping = deletion.catch(() => undefined); // reported below
-    await deletion;
+  async logout(): Promise<void> {
+    const { host, record, savedLogin, pendingLogouts } = this;
+    const { login } = host;
+    if (login.loading) await login.loginRead(); // the saved login is the one to end
+    const session = host.takeSession();
+    const { tokens } = login;
+    this.current = undefined;
+    let wiped: Promise<void> | undefined;
+    if (session) {
+      const deletion = { store: storeName(host.settings, session.account), user: session.account.id };
+      record.change(({ signedOut, deleting }) =>
+        ({ signedOut: [...signedOut, deletion.store], deleting: [...deleting, deletion], erasing: undefined }));
+      wiped = this.deleteData(deletion, session.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed")));
+    }
+    const saveToken = (): Promise<void> | undefined => tokens && pendingLogouts?.add(tokens);
+    // A page may be left right after the call, so only a phone waits.
+    const recorded = this.recorded = savedLogin?.isOnPhone ? record.saved.then(saveToken) : Promise.resolve(void saveToken());
+    let told: Promise<void> | undefined;
+    if (tokens && pendingLogouts) {
+      login.tokens = undefined; // so that endLogin sends no request before the logout is recorded
+      told = recorded.then(() => pendingLogouts.end(tokens));
+    }
+    const ended = host.endLogin();
+    const removed = recorded.then(() => savedLogin?.confirmRemoval()).catch(async (thrown: unknown) => {
+      if (!savedLogin?.isOnPhone || !await record.saved) throw thrown; // otherwise the next start honours the record
+    });
+    const results = await Promise.allSettled([removed, wiped, ended, told]);
+    for (const result of results) if (result.status === "rejected") throw asError(result.reason);
   }
+
+  /** Calls `request`, which erases the account and logs out. Nothing is deleted on the device until the account is gone. */
+  async deleteAccount(request: () => Promise<void>): Promise<void> {
+    const { record, host: { login } } = this;
+    const { epoch } = login;
+    if (login.loading) await login.loginRead();
+    if (record.loading) await record.loading;
+    this.erased = undefined;
+    this.erasures++;
+    try {
+      record.change(() => ({ erasing: this.current }));
+      await record.saved;
+      if (epoch !== login.epoch) throw new LoginChanged();
+      await request();
+    } catch (thrown) {
+      const erased = this.erased as Promise<void> | undefined;
+      if (erased) return await erased;
+      if (!mayHaveRun(asError(thrown))) record.change(() => ({ erasing: undefined }));
+      throw thrown;
+    } finally {
+      this.erasures--;
+    }
+  }
+
+  /** A guest has no other credential, so the client switches to the login only once it is saved. */
+  private async createGuest(saved: SavedLogin): Promise<User> {
+    const { login } = this.host;
+    const { epoch } = login;
+    const accept = login.expect();
+    const guest = new Login({ ...this.host.settings, onTokens: undefined }, undefined);
+    const response = await guest.send<WireTokens>("guest", {});
+    guest.expect()(response);
+    return saved.saveFirst(guest.tokens!, () => epoch === login.epoch, () => accept(response));
+  }
+
+  /** Records that new tokens replace those of another user, in case they can't be saved. */
+  private noteTokens(tokens: Tokens): void {
+    const { settings } = this.host;
+    const before = this.savedLogin!.tokens;
+    const replaced = before && storeName(settings, before.user);
+    if (replaced && replaced !== storeName(settings, tokens.user)) this.record.change(({ signedOut }) => ({ signedOut: [...signedOut, replaced] }));
+    // Tokens that the server has just issued show that an earlier request has not erased the account.
+    if (!tokens.refreshId && this.erasures === 0) this.record.change(() => ({ erasing: undefined }));
+  }
+
+  /** Reports whether a saved login is of a user who is no longer signed in. If so, it is ended on the server. */
+  private rejects(tokens: Tokens): boolean {
+    if (!this.record.state.signedOut.includes(storeName(this.host.settings, tokens.user))) return false;
+    this.recorded = this.pendingLogouts!.add(tokens);
+    return true;
+  }
+
+  /** Continues what an earlier start has left unfinished. */
+  private resume(): void {
+    const { host, record: { state } } = this;
+    const open = host.stores();
+    if (!open || host.signal.aborted) return;
+    for (const deletion of state.deleting) {
+      const store = new GuardedStore(() => open(deletion.store), silenceMs, this.wiping);
+      this.deleteData(deletion, store.destroy()).catch((thrown) =>
+        warn(`the data of a user who has logged out can't be deleted on this device: ${asError(thrown).message}`));
+    }
+    // Any request shows whether the account still exists, so a failure of this one does not matter.
+    if (state.erasing && host.login.tokens) host.login.me({ repeatable: true, signal: host.signal }).catch(() => undefined);
+  }
+
+  /** Lets the application delete its own files, and removes the deletion from the record if all has succeeded. */
+  private async deleteData(deletion: Deletion, storeDeleted: Promise<void>): Promise<void> {
+    this.wiping = storeDeleted.catch(() => undefined); // reported below
+    const notified = this.record.saved.then(() => deletion.store !== this.current && this.host.onLogout?.(deletion.user));
+    await Promise.all([storeDeleted, notified]);
+    this.record.change(({ deleting }) => ({ deleting: deleting.filter((other) => other !== deletion) }));
+    await this.record.saved;
+  }
+}
+
+/** A refused token may be the answer to a retry, after the first attempt has erased the account. */
+function mayHaveRun(error: KalamError): boolean {
+  return error.retryable || /^(UNREACHABLE|INTERNAL|CANCELLED|STATEMENT_TIMEOUT)$/.test(error.code) || isRefusal(error);
+}
+
+/** Only its message tells the token of an erased account from that of an ended login, whose unsent writes must stay. */
+function isUnknownAccount(error: KalamError): boolean {
+  return error.code === "INVALID_CREDENTIALS" && error.message.includes("the token is not valid");
 }

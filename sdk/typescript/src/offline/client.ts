@@ -16,13 +16,13 @@ import type { Subscription } from "../subscription.js";
 import { resolveQuery, type Pending, type Returned, type TypedEvent, type TypedQuery } from "../typed.js";
 import { encodeExactly, type Param, type Row } from "../values.js";
 import { warn } from "../warn.js";
-import type { Json } from "../wire.js";
+import type { Json, User } from "../wire.js";
 import { AccountChanges, storeName } from "./account-changes.js";
 import type { AppSchema } from "./app-schema.js";
 import { Authors } from "./authors.js";
 import { notStored } from "./cache.js";
 import { checkFilePath } from "./embedded-keys.js";
-import { Eviction, withEviction } from "./eviction.js";
+import { Eviction } from "./eviction.js";
 import { FallbackStore } from "./fallback-store.js";
 import { forgetGroup, forgetOtherGroups } from "./group-rows.js";
 import { GuardedStore, silenceMs } from "./guarded-store.js";
@@ -58,6 +58,11 @@ export interface OfflineOptions extends ClientOptions, OutboxOptions {
    * upload. iOS moves an app's folders when the app is updated, even while a write waits.
    */
   resolveFileUri?: (uri: string) => string;
+  /**
+   * Deletes the application's own files of a user who has logged out or deleted their account. On a phone it
+   * is called again at the next start if it fails, or if the app is ended first.
+   */
+  onLogout?: (user: string) => unknown;
   /** The signed-in user's id. It is required with `token` or `getToken`. */
   user?: string;
   /** How many queries' rows are kept on the device. Defaults to 200. */
@@ -112,13 +117,11 @@ export class OfflineClient extends Client {
     super({ ...options, ...(auth && { auth }) });
     const { saveLogin = !auth && defaultStorage() } = options;
     if (auth && saveLogin) throw new KalamError("INVALID_PARAMETER", 'the options "auth" and "saveLogin" exclude each other; remove one');
-    this.authors = new Authors({
-      login: this.auth, given: options.auth, outbox: () => this.session?.outbox,
-      openSignIns: () => {
-        const open = options.store ?? defaultStore();
-        return open ? new GuardedStore(() => open(`kalamdb ${this.settings.url}`), Math.min(silenceMs, this.settings.requestTimeoutMs), undefined) : undefined;
-      },
-    });
+    const openDeviceStore = (): Store | undefined => {
+      const open = options.store ?? defaultStore();
+      return open ? new GuardedStore(() => open(`kalamdb ${this.settings.url}`), Math.min(silenceMs, this.settings.requestTimeoutMs), undefined) : undefined;
+    };
+    this.authors = new Authors({ login: this.auth, given: options.auth, outbox: () => this.session?.outbox, openSignIns: openDeviceStore });
     this.settings.readFile = (file, path) => {
       checkFilePath(path ?? "");
       const { uri, type } = file as Partial<LocalFile>;
@@ -145,10 +148,10 @@ export class OfflineClient extends Client {
     };
     this.accountChanges = new AccountChanges({
       settings: this.settings, login: this.auth, signal: this.closing.signal,
-      storage: saveLogin ? withEviction(saveLogin, () => this.session?.store.evictionSteps ?? [() => this.evictOtherStores()]) : undefined,
+      storage: saveLogin, onLogout: options.onLogout, evictionSteps: () => this.session?.store.evictionSteps ?? [() => this.evictOtherStores()],
       // A browser ends its Web Push by itself, so no token has to stay in localStorage after a logout.
       savesLogouts: Boolean(options.saveLogin) || !globalThis.PushManager,
-      stores: () => options.store ?? defaultStore(), wasOpened: (name) => this.stores.has(name),
+      stores: () => options.store ?? defaultStore(), openDeviceStore,
       takeSession: () => {
         const { session } = this;
         this.session = undefined;
@@ -156,7 +159,10 @@ export class OfflineClient extends Client {
       },
       endLogin: () => super.logout(),
     });
-    this.auth.changes.add(() => this.followLogin());
+    this.auth.changes.add(() => {
+      this.followLogin();
+      if (this.auth.state?.error && !this.closed) this.accountChanges.noteLoginEnd(this.auth.state.error);
+    });
     this.statusChanges.add(() => {
       if (!this.status.connected) return;
       this.session?.sender.wake();
@@ -404,12 +410,28 @@ export class OfflineClient extends Client {
   }
 
   /**
-   * Logs out in all tabs, and deletes the user's store with any unsent writes. It rejects if the saved login
-   * can't be removed, or the server can't be reached. On a phone, the client tells the server when the network
+   * Logs out in all tabs, and deletes the user's store with any unsent writes. It rejects if the device can't
+   * record that, or the server can't be reached. On a phone, the client tells the server when the network
    * returns, or at its next start.
    */
   override logout(): Promise<void> {
     return this.accountChanges.logout();
+  }
+
+  /**
+   * Erases the signed-in user's account, their data and the groups that they created and never shared, and logs out.
+   * If the response is lost, the logout follows when the client finds the account gone, on a phone also after a restart.
+   */
+  override deleteAccount(): Promise<void> {
+    return this.accountChanges.deleteAccount(() => super.deleteAccount());
+  }
+
+  /**
+   * Creates a guest on a server with `auth.guests`, and logs in, unless the client already has a login.
+   * On a phone it rejects with `STORAGE_UNAVAILABLE`, and nobody is signed in, if the login can't be saved.
+   */
+  override signInAsGuest(): Promise<User> {
+    return this.accountChanges.signInAsGuest();
   }
 
   /** Gives a guest an address and a password. If the response is lost, call it again: it then logs in with them. */
@@ -538,7 +560,7 @@ export class OfflineClient extends Client {
 
   private openSession(account: Account): Session {
     const name = storeName(this.settings, account);
-    this.accountChanges.cancelDeletion(name);
+    this.accountChanges.noteSignIn(name);
     const open = this.options.store ?? defaultStore();
     const previous = this.stores.get(name);
     previous?.close();

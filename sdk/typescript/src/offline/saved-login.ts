@@ -1,6 +1,6 @@
 import type { Login, LoginStorage } from "../auth.js";
 import { Backoff } from "../backoff.js";
-import { asError, KalamError } from "../errors.js";
+import { asError, KalamError, LoginChanged } from "../errors.js";
 import type { Settings, Tokens } from "../options.js";
 import { claimsOf } from "../token-owner.js";
 import { warn } from "../warn.js";
@@ -8,6 +8,18 @@ import { inTime, isPromise, LoginItem } from "./login-item.js";
 import type { KeyValueStorage } from "./store.js";
 
 const retryBackoff = new Backoff(500, 30_000);
+
+/** The device's record of logouts, which outlasts a storage that can't be written. */
+export interface LogoutHistory {
+  /** Resolves when the record has been read. */
+  loading: Promise<void> | undefined;
+  /** Resolves when the last logout is recorded, so that the login may be removed. */
+  recorded(): Promise<unknown> | undefined;
+  /** Reports whether the login that was found at the start must not be used. */
+  rejects(tokens: Tokens): boolean;
+  /** Called when the storage has the current login, or none. */
+  onSaved(): void;
+}
 
 /**
  * Keeps a client's login in a storage, and follows what other tabs do with it.
@@ -19,6 +31,8 @@ const retryBackoff = new Backoff(500, 30_000);
  */
 export class SavedLogin implements LoginStorage {
   readError: KalamError | undefined;
+  /** A browser's storages are synchronous. */
+  readonly isOnPhone: boolean;
   private readonly item: LoginItem;
   /** The text that this tab last read or wrote, or wants to write. */
   private known: string | null = null;
@@ -34,18 +48,25 @@ export class SavedLogin implements LoginStorage {
   private retries: AbortController | undefined;
   private closed = false;
 
-  constructor(storage: KeyValueStorage, private readonly settings: Settings, private readonly login: Login) {
+  constructor(storage: KeyValueStorage, private readonly settings: Settings, private readonly login: Login, private readonly history: LogoutHistory) {
     this.item = new LoginItem(storage, `kalamdb-login ${settings.url}`);
     login.loginStorage = this;
     globalThis.addEventListener?.("storage", this.onStorage);
     const text = this.item.read();
-    if (!isPromise(text)) {
+    this.isOnPhone = isPromise(text) || globalThis.navigator?.product === "ReactNative";
+    if (!isPromise(text) && !(this.isOnPhone && history.loading)) {
       this.adopt(text ?? null, true);
+      history.onSaved();
       return;
     }
     login.state = undefined;
     login.loading = new Promise((resolve) => (this.endLoading = resolve));
-    void this.load(text);
+    void this.load(Promise.resolve(text));
+  }
+
+  /** The tokens that the storage has, or is about to get. */
+  get tokens(): Tokens | undefined {
+    return parseTokens(this.known);
   }
 
   readAgain(): Promise<void> | undefined {
@@ -78,6 +99,23 @@ export class SavedLogin implements LoginStorage {
     };
     // An ended login that can't be compared stays, and the server refuses it again at the next start.
     this.comparing = this.read(compare, () => tokens && compare(known));
+  }
+
+  /** Calls `signIn` once the storage has its tokens. If `isWanted` or anything else fails, the storage gets its earlier text back. */
+  async saveFirst<T>(tokens: Tokens, isWanted: () => boolean, signIn: () => T): Promise<T> {
+    const refuse = (thrown: unknown): never => {
+      throw unavailable("saved", thrown);
+    };
+    await this.comparing;
+    await inTime(this.flush()).catch(refuse); // a retry of that write would undo this one
+    if (!isWanted()) throw new LoginChanged();
+    try {
+      await inTime(this.item.write(JSON.stringify(tokens))).catch(refuse);
+      return signIn();
+    } catch (thrown) {
+      this.write(this.known);
+      throw thrown;
+    }
   }
 
   /** Resolves when the storage has the logout. Otherwise the removal is retried, but only while the app runs. */
@@ -113,14 +151,23 @@ export class SavedLogin implements LoginStorage {
 
   /** Waits for a first read. One that succeeds after its time limit still counts. */
   private load(read: Promise<string | null | undefined>): Promise<void> {
-    const reading = this.reading = inTime(read.then((text) => {
+    read.catch(() => undefined); // reported below
+    const use = (text: string | null | undefined): void => {
       const { endLoading } = this;
       if (!endLoading) return;
       this.endLoading = this.login.loading = this.readError = undefined;
       this.retries?.abort();
-      this.adopt(text ?? null, true);
+      const tokens = parseTokens(text ?? null);
+      if (tokens && this.history.rejects(tokens)) {
+        this.write(null);
+        this.login.adopt(undefined, true);
+      } else {
+        this.history.onSaved();
+        this.adopt(text ?? null, true);
+      }
       endLoading();
-    })).catch((thrown) => {
+    };
+    const reading = this.reading = Promise.resolve(this.history.loading).then(() => inTime(read.then(use))).catch((thrown) => {
       this.reading = undefined;
       if (!this.endLoading) return;
       throw unavailable("read", thrown, "unlock the device and try again; if that never helps, discardSavedLogin() gives it up for good");
@@ -156,12 +203,14 @@ export class SavedLogin implements LoginStorage {
   private flush(): Promise<void> {
     if (!this.unsaved) return Promise.resolve();
     if (this.writing) return this.writing;
-    const writing = this.writing = this.item.write(this.known);
+    const recorded = this.isOnPhone && this.known === null && this.history.recorded();
+    const writing = this.writing = recorded ? recorded.then(() => this.item.write(this.known)) : this.item.write(this.known);
     inTime(writing).then(() => {
       if (writing !== this.writing) return;
       this.unsaved = false;
       this.failures = 0;
       this.retries?.abort();
+      this.history.onSaved();
     }, (thrown) => {
       if (writing !== this.writing) return;
       this.writing = undefined;

@@ -24,6 +24,34 @@ export const scenarios = {
     assert.equal(await subscriptions(), 0);
   },
 
+  async "an app that is ended as a sign-out begins deletes the unsent photo at the next start"(t, build, platform) {
+    const { ana } = await startChat(t, build, platform);
+    ana.setOnline(false);
+    await attach(ana, "file:///cache/tunnel.png", Buffer.from("a photo"));
+    await send(ana, "A tunnel");
+    await stored(ana, "A tunnel");
+    for (const label of ["Back", "Your account", "Sign out"]) await ana.screen.press(label);
+    ana.storage.onWrite = (key) => key.endsWith("/logouts") && ana.kill();
+    await ana.screen.press("Yes, sign out");
+    await ana.screen.until(() => ana.app.signal.aborted, "the app is ended");
+    ana.storage.onWrite = undefined;
+    await ana.launch().screen.shows("Continue as a guest");
+    await hasNothingOfAna(ana);
+  },
+
+  async "an app that is ended while the account is deleted leaves nothing after the next start"(t, build, platform) {
+    const { ana, ben } = await startChat(t, build, platform);
+    await attach(ana, "file:///cache/me.png", Buffer.from("a photo"));
+    await send(ana, "Goodbye");
+    await ben.screen.shows("Goodbye");
+    ana.network.silenceSockets();
+    const lost = ana.network.failNext("stall-response", ({ body }) => String(body).includes("ERASE"));
+    for (const label of ["Back", "Your account", "Delete account", "Yes, delete my account"]) await ana.screen.press(label);
+    await ana.screen.until(() => lost.happened, "the server has erased the account");
+    await ana.launch().screen.shows("Continue as a guest");
+    await hasNothingOfAna(ana);
+  },
+
   async "a damaged login can be discarded, and the sign-in asks for a second factor"(t, build, platform) {
     const { server, ana } = await startChat(t, build, platform);
     ana.kill();
@@ -62,3 +90,8 @@ export const scenarios = {
     await assertSent(ana, ["A tunnel"]);
   },
 };
+
+/** @param {import("../harness/phone.mjs").Phone} phone */
+function hasNothingOfAna({ screen, storage, files }) {
+  return screen.until(() => ![...storage.items.keys(), ...files.items.keys()].some((key) => /ana|logouts/.test(key)), "the phone has nothing of the account");
+}

@@ -5,6 +5,7 @@ import AsyncStorage from "@react-native-async-storage/async-storage";
 import NetInfo from "@react-native-community/netinfo";
 import * as SecureStore from "expo-secure-store";
 import { AppState, Platform } from "react-native";
+import { clearDevice } from "./device/clear";
 import { currentUri } from "./device/photo-uri";
 import { schema, type Schema } from "./schema";
 
@@ -13,7 +14,9 @@ if (!url) throw new Error("EXPO_PUBLIC_KALAM_URL is not set. Start the app with 
 
 // A phone keeps the login in its keychain, and rows and unsent writes in AsyncStorage. A browser uses the defaults.
 const isPhone = Platform.OS !== "web";
-const storage = isPhone ? { saveLogin: secureStorage(SecureStore), store: keyValueStore(AsyncStorage), resolveFileUri: currentUri } : {};
+const storage = isPhone
+  ? { saveLogin: secureStorage(SecureStore), store: keyValueStore(AsyncStorage), resolveFileUri: currentUri, onLogout: clearDevice }
+  : {};
 
 // With strictOrder, a text does not overtake an earlier photo.
 export const db = createOfflineClient({ url, namespace: "app", schema, strictOrder: true, ...storage });

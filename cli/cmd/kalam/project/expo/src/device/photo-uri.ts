@@ -1,7 +1,9 @@
-import { Paths } from "expo-file-system";
+import { Directory, Paths } from "expo-file-system";
 
 /** The folder in the app's documents that holds the photos of unsent messages. */
-export const photoFolder = "unsent-photos";
+const photoFolder = "unsent-photos";
+
+export const folderOf = (user: string) => new Directory(Paths.document, photoFolder, encodeURIComponent(user));
 
 /** Returns where an unsent photo is now. iOS moves the app's documents when the app is updated. */
 export function currentUri(uri: string) {

@@ -1,13 +1,12 @@
 // Photos that wait to be sent. Browsers use photos.web.ts instead.
-import { Directory, File, Paths } from "expo-file-system";
+import { File, Paths, type Directory } from "expo-file-system";
 import type { ImagePickerAsset } from "expo-image-picker";
 import { db } from "../db";
-import { photoFolder } from "./photo-uri";
+import { folderOf } from "./photo-uri";
 
 export type Photo = ImagePickerAsset;
 
 const dayMs = 24 * 60 * 60 * 1000;
-const folderOf = (user: string) => new Directory(Paths.document, photoFolder, encodeURIComponent(user));
 
 let hasUnsentPhotos = false;
 db.onWrites(({ pending, refused, unknown }) => {
@@ -34,9 +33,4 @@ export function storePhoto(user: string, photo: Photo) {
 function deleteSentPhotos(folder: Directory) {
   if (hasUnsentPhotos) return;
   for (const copy of folder.list()) if (parseInt(copy.name) < Date.now() - dayMs) copy.delete();
-}
-
-export function deletePhotos(user: string) {
-  const folder = folderOf(user);
-  if (folder.exists) folder.delete();
 }

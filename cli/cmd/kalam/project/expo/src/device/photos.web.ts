@@ -2,5 +2,3 @@
 import type { Photo } from "./photos";
 
 export const storePhoto = (_user: string, photo: Photo) => ({ uri: photo.uri, file: photo.file });
-
-export function deletePhotos() {}

@@ -10,16 +10,6 @@ export interface Push {
   turnOn(): Promise<void>;
 }
 
-/**
- * Removes the delivered notifications at a sign-out, and asks the system for no more. That matters without a
- * network, because the server goes on sending until the client has reached it.
- */
-export function stopNotifications() {
-  for (const request of [Notifications.unregisterForNotificationsAsync(), Notifications.dismissAllNotificationsAsync()]) {
-    request.catch((error: Error) => console.info(`Notifications were not stopped: ${error.message}`));
-  }
-}
-
 /** Registers this phone for the signed-in user, and opens the room of a tapped notification. A sign-out ends the registration. */
 export function usePush(openRoom: (id: string) => void): Push | undefined {
   const { connected } = useConnection();

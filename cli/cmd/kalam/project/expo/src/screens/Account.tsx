@@ -36,8 +36,8 @@ export function Account({ me, name, push, onBack }: { me: string; name: string |
         <Button look="danger" label="Delete account" onPress={() => setSheet("delete")} />
       </ScrollView>
       {sheet === "keep" && <KeepAccount onClose={close} />}
-      {sheet === "sign out" && <SignOut me={me} onClose={close} />}
-      {sheet === "delete" && <DeleteAccount me={me} onClose={close} />}
+      {sheet === "sign out" && <SignOut onClose={close} />}
+      {sheet === "delete" && <DeleteAccount onClose={close} />}
     </>
   );
 }

@@ -1,8 +1,6 @@
 import { useAuth, useWrites } from "@kalamdb/client/react";
 import { useState } from "react";
 import { db } from "../db";
-import { deletePhotos } from "../device/photos";
-import { stopNotifications } from "../device/push";
 import { setSignOutError } from "../signOutError";
 import { Button, Field } from "../ui/controls";
 import { Label } from "../ui/Label";
@@ -10,17 +8,8 @@ import { Sheet } from "../ui/Sheet";
 import { Problem } from "../ui/states";
 import { useAction } from "../ui/useAction";
 
-/** Removes the user's photos and notifications. The client removes their login, rows and unsent writes. */
-function clearDevice(me: string) {
-  deletePhotos(me);
-  stopNotifications();
-}
-
 /** Works without a network too: the client then ends the login on the server later. */
-async function signOut(me: string) {
-  clearDevice(me);
-  await db.logout().catch(setSignOutError);
-}
+const signOut = () => db.logout().catch(setSignOutError);
 
 export function KeepAccount({ onClose }: { onClose(): void }) {
   const { run, busy, error } = useAction();
@@ -37,7 +26,7 @@ export function KeepAccount({ onClose }: { onClose(): void }) {
   );
 }
 
-export function SignOut({ me, onClose }: { me: string; onClose(): void }) {
+export function SignOut({ onClose }: { onClose(): void }) {
   const { user } = useAuth();
   const { pending, refused, unknown } = useWrites();
   const { run, busy, error } = useAction();
@@ -45,31 +34,20 @@ export function SignOut({ me, onClose }: { me: string; onClose(): void }) {
     <Sheet title="Sign out?" onClose={onClose}>
       <Label color="muted">{user?.guest ? "A guest can't sign in again, so you will lose your rooms." : "Your rooms will be here when you return."}</Label>
       {pending.length + refused.length + unknown.length > 0 && <Label color="danger">What you have not sent yet will be lost.</Label>}
-      <Button look="danger" label="Yes, sign out" disabled={busy} onPress={() => run(() => signOut(me))} />
+      <Button look="danger" label="Yes, sign out" disabled={busy} onPress={() => run(signOut)} />
       <Problem error={error} />
     </Sheet>
   );
 }
 
-export function DeleteAccount({ me, onClose }: { me: string; onClose(): void }) {
+export function DeleteAccount({ onClose }: { onClose(): void }) {
   const { runOnline, busy, error } = useAction();
-  async function erase() {
-    await db.me(); // a login that has already ended must not look like a deleted account
-    // If the response is lost, the only sign of the erasure is that the login ends with an error, perhaps much later.
-    const stopListening = db.onAuth((user, loginEnded) => {
-      if (user) return;
-      stopListening();
-      if (loginEnded) void signOut(me);
-      else clearDevice(me);
-    });
-    await db.deleteAccount();
-  }
   return (
     <Sheet title="Delete your account?" onClose={onClose}>
       <Label color="muted">
         This erases your profile, and the rooms that only you were in. Your messages in other rooms stay, without your name. It can't be undone.
       </Label>
-      <Button look="danger" label="Yes, delete my account" disabled={busy} onPress={() => runOnline(erase)} />
+      <Button look="danger" label="Yes, delete my account" disabled={busy} onPress={() => runOnline(() => db.deleteAccount())} />
       <Problem error={error} />
     </Sheet>
   );
