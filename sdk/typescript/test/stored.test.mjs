@@ -207,7 +207,7 @@ test("stored rows", async (t) => {
     device.setOnline(false);
     const second = device.client();
     const view = watch(second, "SELECT * FROM m", room);
-    await new Promise((done) => second.onAuth((user) => user && setImmediate(done)));
+    await new Promise(setImmediate); // by now it would have read the rows, if it did not wait
     device.storage.setItem = setItem;
     for (const done of slow) done();
     await view.shows("a,b,c");
