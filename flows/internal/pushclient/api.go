@@ -60,6 +60,13 @@ func isTemporary(status int) bool {
 	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
+// isForeign reports whether a failure, with the service's error code, shows that the URL does not
+// lead to the service. Then no device gets a message.
+func isForeign(res response, code string) bool {
+	return code == "" && (res.status < http.StatusBadRequest || res.status == http.StatusNotFound ||
+		res.status == http.StatusMethodNotAllowed)
+}
+
 var errorCode = regexp.MustCompile(`^[A-Za-z_]{1,40}$`)
 
 // withCode adds a service's error code to a problem. The services' messages are never shown, since

@@ -95,6 +95,8 @@ func (r *expoResponse[T]) failure(res response) Result {
 		return Result{Outcome: Deferred, RetryAfter: res.retryAfter, Problem: problem}
 	case res.status == http.StatusUnauthorized, code == "UNAUTHORIZED":
 		problem += "; check flows.push_expo_token"
+	case isForeign(res, code):
+		return Result{Outcome: Refused, Problem: problem + "; check flows.push_expo_url", General: true}
 	}
 	// A token of another project can cause UNAUTHORIZED too, with status 403.
 	return Result{Outcome: Refused, Problem: problem, General: res.status == http.StatusUnauthorized}
@@ -109,7 +111,7 @@ func (s *expoStatus) result() Result {
 	case "DeviceNotRegistered":
 		return Result{Outcome: Gone}
 	case "MessageRateExceeded":
-		return Result{Outcome: Deferred, Problem: problem}
+		return Result{Outcome: Deferred, Problem: problem, deviceBusy: true}
 	case "InvalidCredentials", "MismatchSenderId":
 		problem += "; check the project's FCM and APNs keys with eas credentials"
 	}

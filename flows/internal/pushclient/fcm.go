@@ -158,6 +158,8 @@ func (e *fcmError) result(res response) Result {
 		return Result{Outcome: Deferred, Problem: problem + "; check flows.push_fcm_key"}
 	case res.status == http.StatusTooManyRequests:
 		wait = fcmQuotaWait
+	case isForeign(res, code):
+		return Result{Outcome: Refused, Problem: problem + "; check flows.push_fcm_url", General: true}
 	case !isTemporary(res.status):
 		return Result{Outcome: Refused, Problem: problem}
 	}

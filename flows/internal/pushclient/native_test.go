@@ -176,6 +176,47 @@ func TestSender_Send_classifiesResponses(t *testing.T) {
 	}
 }
 
+func TestSender_Send_separatesGeneralProblems(t *testing.T) {
+	f := start(t, nil)
+	const busy = `{"data":{"status":"error","details":{"error":"MessageRateExceeded"}}}`
+	for i, c := range []struct {
+		kind    nativepush.Kind
+		respond http.HandlerFunc
+		general bool
+	}{
+		{fcm, respond(404, "", "not found"), true},
+		{fcm, respond(307, "", ""), true},
+		{fcm, respond(200, "", "a proxy's page"), true},
+		{fcm, pushtest.FCMError(400, "INVALID_ARGUMENT", ""), false},
+		{expo, respond(404, "", "not found"), true},
+		{expo, respond(301, "", ""), true},
+		{expo, pushtest.ExpoError(429, "TOO_MANY_REQUESTS"), true},
+		{expo, pushtest.ExpoError(400, "VALIDATION_ERROR"), false},
+		{expo, respond(200, "", busy), false},
+	} {
+		p := f.NewPhone(c.kind)
+		p.Refuse(c.respond)
+		if got := f.send(p, "a", ""); got.General != c.general {
+			t.Errorf("case %d: %+v", i, got)
+		}
+	}
+}
+
+func TestSender_Send_holdEndsWhenTheClockIsSetBack(t *testing.T) {
+	f := start(t, nil)
+	p := f.NewPhone(expo)
+	sendAt := func(ahead time.Duration) Outcome {
+		return f.sender.Send(t.Context(), Target{Device: p.Device, ID: p.Token},
+			Message{Body: []byte("a")}, Timeout, func() time.Time { return time.Now().Add(ahead) }).Outcome
+	}
+	p.Refuse(respond(503, "60", ""))
+	sendAt(72 * time.Hour)
+	p.Refuse(nil)
+	if during, after := sendAt(72*time.Hour), sendAt(0); during != Deferred || after != Accepted {
+		t.Errorf("outcome %d during the hold, and %d after the correction", during, after)
+	}
+}
+
 func TestSender_Send_renewsARevokedAccessToken(t *testing.T) {
 	f := start(t, nil)
 	f.deliver(fcm, "a", "")

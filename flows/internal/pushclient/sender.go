@@ -50,7 +50,18 @@ type Sender struct {
 	nativeClients
 
 	mu    sync.Mutex
-	holds map[string]time.Time // by subscription id: no request is made before that time
+	holds map[string]period // by subscription id: no request is made during that time
+}
+
+type period struct{ from, until time.Time }
+
+// left returns the rest of the period, or 0. A time long before its start shows that the clock was
+// ahead then, and must not extend it by that error.
+func (p period) left(now time.Time) time.Duration {
+	if p.from.Sub(now) > Timeout {
+		return 0
+	}
+	return max(p.until.Sub(now), 0)
 }
 
 // NewSender takes the Hosts, PushHosts and PushContact of flows.Options.
@@ -62,7 +73,7 @@ func NewSender(hosts, pushHosts outbound.Hosts, contact string, native NativeOpt
 		return nil, err
 	}
 	p := &Sender{allowed: pushHosts, pushHosts: pushHosts, nativeClients: clients,
-		holds: make(map[string]time.Time)}
+		holds: make(map[string]period)}
 	if len(pushHosts) == 0 {
 		p.allowed = hosts
 	}
@@ -141,6 +152,8 @@ type Result struct {
 	// General is set if the problem may be with FCM, Expo, the server's credentials or the message,
 	// and not with the device. It is never set for a browser, whose user chooses the host.
 	General bool
+
+	deviceBusy bool // the service has deferred this device only
 }
 
 // Target is a device to send to: a phone if it has a Kind, or else a browser.
@@ -156,7 +169,7 @@ func (p *Sender) Send(ctx context.Context, to Target, m Message,
 	timeout time.Duration, now func() time.Time,
 ) Result {
 	result := p.attempt(ctx, to, m, timeout, now)
-	if to.Kind != "" && result.Outcome == Deferred {
+	if to.Kind != "" && result.Outcome == Deferred && !result.deviceBusy {
 		result.General = true
 	}
 	return result
@@ -168,7 +181,7 @@ func (p *Sender) attempt(ctx context.Context, to Target, m Message,
 	if problem, cause := p.checkTarget(to); problem != "" {
 		return Result{Outcome: Refused, Problem: problem, Cause: cause}
 	}
-	if left := p.holdOf(to.ID).Sub(now()); left > 0 {
+	if left := p.holdOf(to.ID).left(now()); left > 0 {
 		return Result{Outcome: Deferred, RetryAfter: left,
 			Problem: "the push service has recently timed out or asked for a pause"}
 	}
@@ -238,7 +251,7 @@ func resultOfStatus(status int, retryAfter time.Duration) Result {
 	return Result{Outcome: Refused, Problem: problem}
 }
 
-func (p *Sender) holdOf(id string) time.Time {
+func (p *Sender) holdOf(id string) period {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.holds[id]
@@ -253,9 +266,9 @@ func (p *Sender) hold(id string, now time.Time, d time.Duration) {
 		return
 	}
 	if len(p.holds) >= maxHolds {
-		maps.DeleteFunc(p.holds, func(_ string, until time.Time) bool { return !until.After(now) })
+		maps.DeleteFunc(p.holds, func(_ string, held period) bool { return held.left(now) == 0 })
 	}
 	if len(p.holds) < maxHolds {
-		p.holds[id] = now.Add(d)
+		p.holds[id] = period{now, now.Add(d)}
 	}
 }
