@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/embedfill"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
@@ -87,6 +89,7 @@ func (e *Engine) openPush(context.Context) error {
 	e.push = push.New(push.Options{
 		Tables: e.tables, Accounts: e.accounts, Nodes: e.nodes, Storages: e.storages,
 		Charge: e.limits.Charge, Now: e.opts.Now,
+		RefreshTTL: cmp.Or(e.opts.RefreshTTL, guestkeys.DefaultRefreshTTL),
 	})
 	return nil
 }

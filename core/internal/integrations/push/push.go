@@ -4,7 +4,7 @@
 // A subscription is in its user's shard. It is active only while two facts in the system shard,
 // which every node has, agree with it:
 //
-//   - the login that registered it has not ended;
+//   - the login that registered it has not ended, or for a phone, expired;
 //   - the claim of its endpoint or token names its user.
 //
 // So a logout, or another account on the same device, stops the notifications with a single write,
@@ -43,6 +43,8 @@ type Options struct {
 	// Charge counts a request of a user, and returns a positive time if the user is over the limit.
 	Charge func(ident.UserID) time.Duration
 	Now    func() time.Time
+	// RefreshTTL is how long a login lasts without a refresh.
+	RefreshTTL time.Duration
 }
 
 // EndpointCheck returns an error if the server must not send to a URL.
@@ -80,7 +82,7 @@ func (s *Store) SetEndpointCheck(check EndpointCheck) { s.checkEndpoint.Store(&c
 func (s *Store) SetKindCheck(check KindCheck) { s.checkKind.Store(&check) }
 
 // Record is a document of catalog.KeptPushSubscriptions, whose name is the ID. It has either a
-// browser's Subscription or a phone's Device.
+// browser's Subscription or a phone's Device. A phone's ExpirationTime is that of its login.
 type Record struct {
 	webpush.Subscription
 	nativepush.Device

@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -10,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/nativepush"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -61,7 +63,30 @@ func (s *Store) Register(ctx context.Context, id session.Identity, d nativepush.
 	if err := s.markInUse(ctx); err != nil {
 		return err
 	}
-	return s.add(ctx, id, Record{Device: d, ID: deviceID(d)})
+	r := Record{Device: d, ID: deviceID(d)}
+	if id.Login != "" && id.User() == id.Caller {
+		r.ExpirationTime = float64(s.loginExpiry(id).UnixMilli())
+	}
+	return s.add(ctx, id, r)
+}
+
+// loginExpiry returns when the refresh token expires that was issued with id's access token.
+//
+// A phone that logs out without a network can't end its subscription, so that must expire with the
+// login. The server stores nothing about most refreshes; instead the client registers again after
+// each. An outside provider's login gets the same time, since its own is unknown. A browser needs
+// none of this: it unsubscribes by itself, and is promised to outlast an expired login.
+func (s *Store) loginExpiry(id session.Identity) time.Time {
+	issued := s.opts.Now().Unix()
+	text, _ := tokenclaim.Set(id.Claims).Text("iat")
+	if claimed, err := strconv.ParseInt(text, 10, 64); err == nil && claimed > 0 {
+		issued = min(issued, claimed)
+	}
+	expiry := time.Unix(issued, 0).Add(s.opts.RefreshTTL)
+	if id.ExpiresAt.After(expiry) {
+		return id.ExpiresAt
+	}
+	return expiry
 }
 
 // add stores a subscription and its claim, unless both are up to date. A phone's subscription is
@@ -77,8 +102,8 @@ func (s *Store) add(ctx context.Context, id session.Identity, r Record) error {
 		return err
 	}
 	upToDate := slices.ContainsFunc(current, func(old Record) bool {
-		return old.ID == r.ID && old.Subscription == r.Subscription && old.Login == r.Login &&
-			r.Renewed.Sub(old.Renewed) < renewAfter
+		return old.ID == r.ID && old.Login == r.Login && r.Renewed.Sub(old.Renewed) < renewAfter &&
+			(r.Kind != "" || old.Subscription == r.Subscription)
 	})
 	if upToDate && r.Kind == "" {
 		return nil
