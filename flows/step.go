@@ -174,7 +174,7 @@ func textOf(s *ast.FlowStep) string {
 	case s.HTTP != nil:
 		list = httpcall.AllValues(s.HTTP)
 	case s.Push != nil:
-		list = pushValues(s.Push)
+		list = pushValues(s)
 	case s.Run != nil:
 		list = s.Run.Args
 	case s.Loop != nil:
@@ -278,7 +278,7 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 	case step.HTTP != nil:
 		return t.call(ctx, r, id, step)
 	case step.Push != nil:
-		return t.push(ctx, r, id, step.Push)
+		return t.push(ctx, r, id, step)
 	case step.Generate != nil:
 		out, err := t.generate(ctx, r, id, step.Generate)
 		return out, t.cancelAbandonedTool(ctx, r, err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,10 @@ import (
 // choose their endpoints, so one of them could otherwise hold up all of a group's runs. For the
 // same reason, a device's own failure does not stop a loop. A general one does (see
 // pushclient.Result.General), since the users after it would miss the message too.
+//
+// Each attempt computes the user and the body again. So with PUSH TO USER SELECT, a retry stops
+// once the query finds nobody. The step does not check a group's members itself, because a group's
+// flow may notify outsiders, such as a member who was just removed.
 
 const (
 	defaultPushTTL = 24 * time.Hour
@@ -44,10 +49,20 @@ func (r *run) deviceTag(id string) string {
 }
 
 // pushValues returns the select list that computes a step's user and body.
-func pushValues(p *ast.FlowPush) string { return p.User + " AS recipient, " + p.Body + " AS body" }
+func pushValues(s *ast.FlowStep) string {
+	return pushUser(s) + " AS recipient, " + s.Push.Body + " AS body"
+}
+
+// pushUser returns the expression that computes a step's user.
+func pushUser(s *ast.FlowStep) string {
+	if flowrun.PushesToQuery(*s) {
+		return "(" + s.Push.User + ")"
+	}
+	return s.Push.User
+}
 
 // push makes one attempt of a PUSH step. ctx has no deadline.
-func (t *stream) push(ctx context.Context, r *run, id session.Identity, step *ast.FlowPush) (
+func (t *stream) push(ctx context.Context, r *run, id session.Identity, step *ast.FlowStep) (
 	record, error,
 ) {
 	var progress flowrun.PushProgress
@@ -129,8 +144,8 @@ func (t *stream) nextPushAttempt(r *run, attempts int, left unsettled, ttl time.
 	return next, attempts <= v.Retries && next.Sub(r.Since) <= patience
 }
 
-// newPush computes the recipient and the message. user is "" if that user is gone.
-func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step *ast.FlowPush) (
+// newPush computes the recipient and the message. user is "" if there is nobody to notify.
+func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step *ast.FlowStep) (
 	user ident.UserID, m pushclient.Message, err error,
 ) {
 	if err := id.CheckWrite("PUSH"); err != nil {
@@ -146,8 +161,10 @@ func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step 
 	bodyKind, body, errBody := values["body"].Decoded()
 	switch err = cmp.Or(errUser, errBody); {
 	case err != nil:
+	case userKind == value.Null && flowrun.PushesToQuery(*step):
 	case userKind == value.Null || name == "":
-		err = errStuck("the user of PUSH is NULL or empty; skip the step with WHEN")
+		err = errStuck("the user of PUSH is NULL or empty; skip the step with WHEN, or use " +
+			"PUSH TO USER SELECT without parentheses")
 	case bodyKind == value.Null:
 		err = errStuck("the BODY of PUSH is NULL; give it a default with COALESCE")
 	case len(body) > pushclient.MaxBodyBytes:
@@ -157,17 +174,19 @@ func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step 
 	default:
 		user, err = t.recipient(r, step, name)
 	}
-	return user, pushclient.Message{Body: []byte(body), TTL: cmp.Or(step.TTL, defaultPushTTL),
-		Urgency: step.Urgency}, err
+	return user, pushclient.Message{Body: []byte(body), TTL: cmp.Or(step.Push.TTL, defaultPushTTL),
+		Urgency: step.Push.Urgency}, err
 }
 
+var selectsOwner = regexp.MustCompile(`^(?i)SELECT\W+EVENT\.owner\b`)
+
 // recipient returns the user with a name if the run may push to them, and "" if they are gone.
-func (t *stream) recipient(r *run, step *ast.FlowPush, name string) (ident.UserID, error) {
+func (t *stream) recipient(r *run, step *ast.FlowStep, name string) (ident.UserID, error) {
 	by, err := t.authorize(r)
 	if err != nil {
 		return "", err
 	}
-	p, _, err := t.bind(r, "SELECT "+step.User)
+	p, _, err := t.bind(r, "SELECT "+pushUser(step))
 	if err != nil {
 		return "", err
 	}
@@ -175,6 +194,9 @@ func (t *stream) recipient(r *run, step *ast.FlowPush, name string) (ident.UserI
 	for _, ref := range p.References {
 		ofEvent = ofEvent || ref.Of != eachRow && ref.Of != stepRow
 		usesOwner = usesOwner || ref.Of == eventRow && strings.EqualFold(ref.Path[0], "owner")
+	}
+	if flowrun.PushesToQuery(*step) { // it may find a member who has the same id as the group
+		usesOwner = selectsOwner.MatchString(step.Push.User)
 	}
 	if _, ofGroup := r.Event.Owner.Group(); ofGroup && usesOwner && name == r.Event.Owner.Shown() {
 		return "", errStuck("EVENT.owner is a group in this run, but PUSH needs a user; push to its " +

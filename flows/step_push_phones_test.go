@@ -126,6 +126,114 @@ func TestPush_phoneBelongsToItsLastLogin(t *testing.T) {
 	})
 }
 
+func TestPush_phoneExpiresWithItsLogin(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	s := openPhoneShop(t, engine.Options{AccessTTL: 5 * day, RefreshTTL: 10 * day})
+	s.url, s.host = receiver(t, s.service.ServeHTTP)
+	s.opts.PushHosts = []string{s.host}
+	s.restart()
+	tokens, err := s.Auth().Login(t.Context(), "alice", "password of alice")
+	if err != nil {
+		t.Fatal(err)
+	}
+	verify := func(token string) engine.Identity {
+		id, err := s.Auth().Verify(t.Context(), token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return id
+	}
+	forgotten := s.login("alice")
+	s.pass(4 * day) // the login's time counts, not that of the registration
+	idle := s.registerPhone(forgotten, s.phones.NewPhone(nativepush.Expo))
+	used := s.registerPhone(verify(tokens.AccessToken), s.phones.NewPhone(nativepush.FCM))
+	withoutLogin, browser := s.addPhone("alice", nativepush.FCM), s.register(forgotten, s.newDevice())
+
+	s.pass(5 * day)
+	s.order("alice", 1, "a")
+	s.wantCounts("alice", 1, "4/0/0")
+	if tokens, err = s.Auth().Refresh(t.Context(), tokens.RefreshToken); err != nil {
+		t.Fatal(err)
+	}
+	s.registerPhone(verify(tokens.AccessToken), used)
+	s.pass(2 * day)
+	s.order("alice", 2, "b")
+	s.wantCounts("alice", 2, "3/1/0")
+	s.wantTexts(idle, "a")
+	s.wantTexts(used, "a", "b")
+	s.wantTexts(withoutLogin, "a", "b")
+	s.wantBodies(browser, "a", "b")
+}
+
+func TestPush_phoneSurvivesAWrongClock(t *testing.T) {
+	t.Parallel()
+	s := openPhoneShop(t, engine.Options{ClockHold: time.Hour})
+	s.registerPhone(s.login("alice"), s.phones.NewPhone(nativepush.Expo))
+	const count, step = "SELECT COUNT(*) FROM system.push_subscriptions", 40 * 24 * time.Hour
+	s.pass(step)
+	s.expect(root, count, "0")
+	s.trim()
+	s.wantStored(1, 1)
+	s.pass(-step)
+	s.expect(root, count, "1")
+}
+
+// TestPush_retryChecksTheQueryAgain runs both forms of the manual's flow for a group.
+func TestPush_retryChecksTheQueryAgain(t *testing.T) {
+	t.Parallel()
+	examples := sqlBlocks(t, "background/push.md", "example")
+	if len(examples) != 2 {
+		t.Fatalf("the manual has %d examples", len(examples))
+	}
+	for i, example := range examples {
+		for change, want := range map[string][]string{
+			"ALTER GROUP 'room' REMOVE MEMBER 'bob'":              nil,
+			"EXECUTE IN GROUP 'room' (DELETE FROM chat.messages)": nil,
+			"ALTER GROUP 'room' ADD MEMBER 'carol'":               {"hi"},
+		} {
+			t.Run(fmt.Sprint(i, change), func(t *testing.T) {
+				t.Parallel()
+				s := openPhoneShop(t, engine.Options{})
+				s.run(root, `CREATE NAMESPACE chat; CREATE TABLE chat.messages (
+					id BIGINT AUTO_INCREMENT PRIMARY KEY, sender TEXT, text TEXT
+				) WITH (OWNERS = 'groups', AUTHOR = 'sender'); CREATE GROUP 'room'`)
+				for _, member := range []string{"alice", "bob", "room"} {
+					s.run(root, "ALTER GROUP 'room' ADD MEMBER '"+member+"'")
+				}
+				s.run(root, example)
+				busy := s.addPhone("bob", nativepush.Expo)
+				busy.Refuse(status(http.StatusServiceUnavailable, "3600"))
+				s.run(user("alice"), "EXECUTE IN GROUP 'room' (INSERT INTO chat.messages (text) VALUES ('hi'))")
+				s.runWhere("flow LIKE 'chat.%' AND status = 'waiting'")
+				s.run(root, change)
+				busy.Refuse(nil)
+				s.pass(2 * time.Hour)
+				s.restart()
+				s.eventually(root, "SELECT DISTINCT status FROM system.flow_runs WHERE flow LIKE 'chat.%'",
+					"completed")
+				s.wantTexts(busy, want...)
+			})
+		}
+	}
+}
+
+func TestPush_queryMayFindNobody(t *testing.T) {
+	t.Parallel()
+	s := openPhoneShop(t, engine.Options{})
+	namesake := s.addPhone("room", nativepush.Expo)
+	s.run(root, `CREATE GROUP 'room';
+		CREATE FLOW shop.query ON RUN DO (PUSH TO USER select 'alice' FROM DUAL WHERE FALSE BODY NULL);
+		CREATE FLOW shop.scalar ON RUN DO (PUSH TO USER (SELECT 'alice' FROM DUAL WHERE FALSE) BODY 'a');
+		CREATE OR REPLACE FLOW shop.notify ON INSERT OF shop.orders DO (PUSH TO USER SELECT EVENT.owner BODY 'a');
+		RUN FLOW shop.query; RUN FLOW shop.scalar;
+		EXECUTE IN GROUP 'room' (INSERT INTO shop.orders VALUES (1, 0, 'a'))`)
+	s.runWhere("flow = 'shop.query' AND status = 'completed'")
+	s.runWhere("flow = 'shop.scalar' AND status = 'failed' AND error LIKE '%is NULL or empty%'")
+	s.wantDeadLetter("EVENT.owner is a group")
+	s.wantTexts(namesake)
+}
+
 func TestPush_badTokenFailsNoOtherPhone(t *testing.T) {
 	forEachPhoneKind(t, func(t *testing.T, kind nativepush.Kind) {
 		s := openPhoneShop(t, engine.Options{})

@@ -103,6 +103,13 @@ func (r *restoring) requireDefinitions(ctx context.Context) error {
 			}
 		}
 		for _, v := range f.value.Versions() {
+			var steps []ast.FlowStep
+			if err := json.Unmarshal(v.Steps, &steps); v.Steps != nil && err != nil {
+				return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.value.FullName())
+			}
+			if slices.ContainsFunc(steps, flowrun.PushesToQuery) {
+				return upgrade.Release06.Require(ctx, r.Tables, flowrun.PushQueryFeature)
+			}
 			var signature ast.FlowSignature
 			if err := json.Unmarshal(v.Signature, &signature); v.Signature != nil && err != nil {
 				return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.value.FullName())

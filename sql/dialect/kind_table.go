@@ -310,7 +310,8 @@ var kinds = [kindEnd]KindInfo{
 			"WAIT UNTIL SELECT ... [TIMEOUT '1h'] | FOR EACH name IN (SELECT ...) DO (...) | " +
 			"HTTP GET | POST | PUT | PATCH | DELETE url [HEADERS (name = value, ...)] [BODY value] " +
 			"[ACCEPT (status, ...)] [STREAM 'path' INTO [ns.]t.column WHERE condition] | " +
-			"PUSH TO USER value BODY value [TTL '1d'] [URGENCY 'high'] | GENERATE USING model " +
+			"PUSH TO USER {value | SELECT ...} BODY value [TTL '1d'] [URGENCY 'high'] | " +
+			"GENERATE USING model " +
 			"MESSAGES (SELECT ...) [TOOLS ([FLOW] p [WITH APPROVAL [TIMEOUT '1d']], ...) " +
 			"[ROUNDS n] [LABEL value]] [SCHEMA 'json'] " +
 			"INTO [ns.]t.column [PARTS column [WITH REASONING]] WHERE condition " +

@@ -81,6 +81,13 @@ func TestRelease_newSyntax(t *testing.T) {
 		t.Fatal(err)
 	}
 	runJob("BACKUP NAMESPACE m TO STORAGE safe")
+	f.Run(root, "CREATE NAMESPACE p")
+	flow = map[string]any{"id": 2, "namespace": "p", "name": "f",
+		"steps": []any{map[string]any{"Push": map[string]any{"User": "SELECT 'a'", "Body": "'b'"}}}}
+	if err := f.DB.Owners().Tables.Put(t.Context(), catalog.KeptFlows, "p.f", flow, 0); err != nil {
+		t.Fatal(err)
+	}
+	runJob("BACKUP NAMESPACE p TO STORAGE safe")
 	f.Close()
 	if err := enginetest.SetBarrier(f.Dir, upgrade.Minimum); err != nil {
 		t.Fatal(err)
@@ -93,8 +100,10 @@ func TestRelease_newSyntax(t *testing.T) {
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "ALTER FLOW n.f SET (stream_interval = '1s')")),
 		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (GENERATE USING m MESSAGES (SELECT 1) "+
 			"INTO t.a PARTS p WITH REASONING WHERE id = 1)")),
+		fmt.Sprint(f.Fails(root, fault.Unsupported, "CREATE FLOW n.f ON RUN DO (PUSH TO USER SELECT 'a' BODY 'b')")),
 		runJob(restore),
 		runJob("RESTORE NAMESPACE m AS other FROM STORAGE safe"),
+		runJob("RESTORE NAMESPACE p AS another FROM STORAGE safe"),
 	} {
 		if !strings.Contains(got, "CLUSTER UPGRADE") {
 			t.Errorf("before the upgrade: %s", got)

@@ -62,6 +62,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/records/keysize"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -297,6 +298,9 @@ func (p *Parts) requireFlowRelease(ctx context.Context, node any) error {
 		}
 		if slices.ContainsFunc(n.Steps, streamsReasoning) {
 			return upgrade.Release06.Require(ctx, p.Tables, "the clause WITH REASONING")
+		}
+		if slices.ContainsFunc(n.Steps, flowrun.PushesToQuery) {
+			return upgrade.Release06.Require(ctx, p.Tables, flowrun.PushQueryFeature)
 		}
 	}
 	if options.StreamInterval == nil {

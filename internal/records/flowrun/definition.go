@@ -48,6 +48,7 @@ type Version struct {
 	}
 	Cron, Action   string
 	Signature      json.RawMessage `json:",omitempty"`
+	Steps          json.RawMessage `json:"steps,omitempty"`
 	StreamInterval time.Duration   `json:"stream_interval,omitempty"`
 }
 

@@ -39,6 +39,19 @@ async function startDatabase(project) {
   return { url, select: async (sql) => (await root.query(sql)).rows };
 }
 
+function startWithPush(project, relay) {
+  project.write("kalamdb.toml", project.read("kalamdb.toml").replace("# push_expo = true", `push_expo = true\npush_expo_url = "${relay}"`));
+  return startDatabase(project);
+}
+
+async function signUp(t, url, name, hasPhone) {
+  const db = createClient({ url, namespace: "app" });
+  t.after(() => db.close());
+  await db.signup(name, password);
+  if (hasPhone) await db.push.register({ kind: "expo", token: `ExponentPushToken[${name}]` });
+  return db;
+}
+
 async function serve(t, handler) {
   const server = createServer(handler).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
@@ -78,15 +91,8 @@ test("a message notifies the other members, unless they have blocked its sender"
     if (to) pushed.push([to, title, body, data.room].join(" | "));
     response.end(JSON.stringify({ data: to ? { status: "ok", id: `ticket-${pushed.length}` } : {} }));
   });
-  project.write("kalamdb.toml", project.read("kalamdb.toml").replace("# push_expo = true", `push_expo = true\npush_expo_url = "${relay}"`));
-  const { url, select } = await startDatabase(project);
-  const [abe, ana, ben, eve, sam] = await Promise.all(["abe", "ana", "ben", "eve", "sam"].map(async (name) => {
-    const db = createClient({ url, namespace: "app" });
-    t.after(() => db.close());
-    await db.signup(name, password);
-    if (name !== "sam") await db.push.register({ kind: "expo", token: `ExponentPushToken[${name}]` });
-    return db;
-  }));
+  const { url, select } = await startWithPush(project, relay);
+  const [abe, ana, ben, eve, sam] = await Promise.all(["abe", "ana", "ben", "eve", "sam"].map((name) => signUp(t, url, name, name !== "sam")));
   const group = await ana.groups.create({ name: "Trip" });
   for (const db of [abe, ben, eve, sam]) await db.groups.joinByInvite(await ana.groups.invite(group));
   await eve.query("INSERT INTO profiles (name) VALUES ('Eve')");
@@ -106,6 +112,38 @@ test("a message notifies the other members, unless they have blocked its sender"
     `ExponentPushToken[ben] | Trip | Eve: Hello | ${group}`,
     `ExponentPushToken[eve] | Trip | Someone: ${"\u0001".repeat(200)} | ${group}`,
   ]);
+});
+
+test("a retry skips a removed member, a blocked sender and a deleted message", async (t) => {
+  const project = await newProject(t);
+  const [refused, pushed] = [[], []];
+  const changed = Promise.withResolvers();
+  let isDown = true;
+  const relay = await serve(t, async (request, response) => {
+    const { to, body } = await json(request);
+    if (to && isDown) {
+      refused.push(to);
+      await changed.promise;
+      return response.writeHead(503).end();
+    }
+    if (to) pushed.push(`${to} ${body}`);
+    response.end(JSON.stringify({ data: to ? { status: "ok", id: `ticket-${pushed.length}` } : {} }));
+  });
+  const { url, select } = await startWithPush(project, relay);
+  const [ana, ben, eve, sam] = await Promise.all(["ana", "ben", "eve", "sam"].map((name) => signUp(t, url, name, name !== "ana")));
+  const group = await ana.groups.create({ name: "Trip" });
+  for (const db of [ben, eve, sam]) await db.groups.joinByInvite(await ana.groups.invite(group));
+
+  await ana.query("INSERT INTO messages (text) VALUES ('Hello'), ('Oops')", [], { group });
+  await until(() => refused.length === 6, "the first attempts");
+  await ana.groups.removeMember(group, "ben");
+  await eve.query("INSERT INTO blocks VALUES ('ana')");
+  await ana.query("DELETE FROM messages WHERE text = 'Oops'", [], { group });
+  isDown = false;
+  changed.resolve();
+  const completed = () => select("SELECT 1 FROM system.flow_runs WHERE flow = 'app.deliver' AND status = 'completed'");
+  await until(async () => (await completed()).length === 6, "the retries");
+  assert.deepEqual(pushed, ["ExponentPushToken[sam] Someone: Hello"]);
 });
 
 test("two users chat in the web version, while push is off", { skip: noBrowser }, async (t) => {

@@ -99,16 +99,15 @@ CREATE FLOW `app`.`deliver` ON STREAM app.notifications DO (
   STEP room SELECT name FROM system.groups WHERE id = EVENT.owner;
   STEP message SELECT sender, LEFT(text, 200) AS text FROM app.messages WHERE id = NEW.message;
   STEP author SELECT name FROM app.@members.profiles WHERE _owner = STEP.message.sender;
-  WHEN STEP.message.text IS NOT NULL FOR EACH member IN (
+  PUSH TO USER
     SELECT user_id FROM system.group_members WHERE group_id = EVENT.owner AND user_id = NEW.recipient
-  ) DO (
-    STEP block EXECUTE AS USER EACH.member.user_id (SELECT user_id FROM app.user.blocks WHERE user_id = STEP.message.sender);
-    WHEN STEP.block.user_id IS NULL PUSH TO USER EACH.member.user_id BODY JSON_OBJECT(
-      'title', LEFT(STEP.room.name, 60),
-      'text', CONCAT(COALESCE(STEP.author.name, 'Someone'), ': ', IF(STEP.message.text = '', 'Photo', STEP.message.text)),
-      'room', EVENT.owner
-    ) URGENCY 'high'
-  )
+      AND EXISTS (SELECT 1 FROM app.messages WHERE id = NEW.message)
+      AND NOT EXISTS (SELECT 1 FROM app.*.blocks WHERE _owner = NEW.recipient AND user_id = STEP.message.sender)
+  BODY JSON_OBJECT(
+    'title', LEFT(STEP.room.name, 60),
+    'text', CONCAT(COALESCE(STEP.author.name, 'Someone'), ': ', IF(STEP.message.text = '', 'Photo', STEP.message.text)),
+    'room', EVENT.owner
+  ) URGENCY 'high'
 ) WITH (concurrency = 100, owner_concurrency = 32, retries = 10);
 
 GRANT EXECUTE ON PROCEDURE `app`.`delete_posts` TO admin;
