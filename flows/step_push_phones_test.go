@@ -171,11 +171,18 @@ func TestPush_phoneSurvivesAWrongClock(t *testing.T) {
 	s := openPhoneShop(t, engine.Options{ClockHold: time.Hour})
 	s.registerPhone(s.login("alice"), s.phones.NewPhone(nativepush.Expo))
 	const count, step = "SELECT COUNT(*) FROM system.push_subscriptions", 40 * 24 * time.Hour
-	s.pass(step)
+	restartAfter := func(d time.Duration) { // while the server runs, pass is not a step
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(d)
+		s.open()
+	}
+	restartAfter(step)
 	s.expect(root, count, "0")
 	s.trim()
 	s.wantStored(1, 1)
-	s.pass(-step)
+	restartAfter(-step)
 	s.expect(root, count, "1")
 }
 
@@ -188,7 +195,7 @@ func TestPush_retryChecksTheQueryAgain(t *testing.T) {
 	}
 	for i, example := range examples {
 		for change, want := range map[string][]string{
-			"ALTER GROUP 'room' REMOVE MEMBER 'bob'":              nil,
+			"ALTER GROUP 'room' DROP MEMBER 'bob'":                nil,
 			"EXECUTE IN GROUP 'room' (DELETE FROM chat.messages)": nil,
 			"ALTER GROUP 'room' ADD MEMBER 'carol'":               {"hi"},
 		} {
