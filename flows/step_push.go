@@ -55,7 +55,7 @@ func pushValues(s *ast.FlowStep) string {
 
 // pushUser returns the expression that computes a step's user.
 func pushUser(s *ast.FlowStep) string {
-	if flowrun.PushesToQuery(*s) {
+	if flowrun.IsPushQuery(s.Push.User) {
 		return "(" + s.Push.User + ")"
 	}
 	return s.Push.User
@@ -161,7 +161,7 @@ func (t *stream) newPush(ctx context.Context, r *run, id session.Identity, step 
 	bodyKind, body, errBody := values["body"].Decoded()
 	switch err = cmp.Or(errUser, errBody); {
 	case err != nil:
-	case userKind == value.Null && flowrun.PushesToQuery(*step):
+	case userKind == value.Null && flowrun.IsPushQuery(step.Push.User):
 	case userKind == value.Null || name == "":
 		err = errStuck("the user of PUSH is NULL or empty; skip the step with WHEN, or use " +
 			"PUSH TO USER SELECT without parentheses")
@@ -195,7 +195,7 @@ func (t *stream) recipient(r *run, step *ast.FlowStep, name string) (ident.UserI
 		ofEvent = ofEvent || ref.Of != eachRow && ref.Of != stepRow
 		usesOwner = usesOwner || ref.Of == eventRow && strings.EqualFold(ref.Path[0], "owner")
 	}
-	if flowrun.PushesToQuery(*step) { // it may find a member who has the same id as the group
+	if flowrun.IsPushQuery(step.Push.User) { // it may find a member who has the same id as the group
 		usesOwner = selectsOwner.MatchString(step.Push.User)
 	}
 	if _, ofGroup := r.Event.Owner.Group(); ofGroup && usesOwner && name == r.Event.Owner.Shown() {

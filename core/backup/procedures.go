@@ -107,8 +107,10 @@ func (r *restoring) requireDefinitions(ctx context.Context) error {
 			if err := json.Unmarshal(v.Steps, &steps); v.Steps != nil && err != nil {
 				return fault.Wrap(fault.Corruption, err, "decode %s in the backup", f.value.FullName())
 			}
-			if slices.ContainsFunc(steps, flowrun.PushesToQuery) {
-				return upgrade.Release06.Require(ctx, r.Tables, flowrun.PushQueryFeature)
+			for _, s := range steps {
+				if s.Push != nil && flowrun.IsPushQuery(s.Push.User) {
+					return upgrade.Release06.Require(ctx, r.Tables, flowrun.PushQueryFeature)
+				}
 			}
 			var signature ast.FlowSignature
 			if err := json.Unmarshal(v.Signature, &signature); v.Signature != nil && err != nil {

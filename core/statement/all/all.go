@@ -299,7 +299,7 @@ func (p *Parts) requireFlowRelease(ctx context.Context, node any) error {
 		if slices.ContainsFunc(n.Steps, streamsReasoning) {
 			return upgrade.Release06.Require(ctx, p.Tables, "the clause WITH REASONING")
 		}
-		if slices.ContainsFunc(n.Steps, flowrun.PushesToQuery) {
+		if slices.ContainsFunc(n.Steps, pushesToQuery) {
 			return upgrade.Release06.Require(ctx, p.Tables, flowrun.PushQueryFeature)
 		}
 	}
@@ -310,6 +310,8 @@ func (p *Parts) requireFlowRelease(ctx context.Context, node any) error {
 }
 
 func streamsReasoning(s ast.FlowStep) bool { return s.Generate != nil && s.Generate.Reasoning }
+
+func pushesToQuery(s ast.FlowStep) bool { return s.Push != nil && flowrun.IsPushQuery(s.Push.User) }
 
 // followFlows has flows and topics be read again that a change of the schema has dropped.
 func (p *Parts) followFlows() error {

@@ -1,18 +1,12 @@
 package flowrun
 
-import (
-	"regexp"
+import "regexp"
 
-	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
-)
-
-// PushQueryFeature names the form that PushesToQuery recognizes. Release 0.5 can't run it.
+// PushQueryFeature names the form that IsPushQuery recognizes. Release 0.5 can't run it.
 const PushQueryFeature = "PUSH TO USER SELECT"
 
 var startsWithSelect = regexp.MustCompile(`^(?i)SELECT\b`)
 
-// PushesToQuery reports whether a step is PUSH TO USER SELECT. That query may find nobody, whereas
-// a subquery in parentheses is a value, and must not be NULL.
-func PushesToQuery(s ast.FlowStep) bool {
-	return s.Push != nil && startsWithSelect.MatchString(s.Push.User)
-}
+// IsPushQuery reports whether the user of a PUSH step is a query, which may find nobody. A subquery
+// in parentheses is a value instead, and must not be NULL.
+func IsPushQuery(user string) bool { return startsWithSelect.MatchString(user) }
