@@ -1663,7 +1663,7 @@ components:
         verifier: {type: string, description: Required exactly if the sign-in had a `code_challenge`.}
         provider: {type: string, description: The name in `auth.oauth` of the provider that issued `id_token`.}
         id_token: {type: string, description: An ID token for one of the provider's `native_client_ids`.}
-        nonce: {type: string, description: The app's secret. The token has its SHA-256 hash in hex.}
+        nonce: {type: string, minLength: 16, description: The app's secret. The token has its SHA-256 hash in hex.}
         authorization_code: {type: string, description: Only for Apple. Lets the server revoke the grant when the account is deleted.}
         given_name: {type: string, description: Only for Apple. It is passed to `auth.on_sign_in`.}
         family_name: {type: string, description: Only for Apple. It is passed to `auth.on_sign_in`.}

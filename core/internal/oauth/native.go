@@ -7,6 +7,7 @@ import (
 	"errors"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
@@ -16,6 +17,9 @@ import (
 // idTokenLifetime is how long after its iat claim an app may exchange an ID token. It bounds the
 // time for which a used one must be remembered, whatever its exp claim is.
 const idTokenLifetime = 15 * time.Minute
+
+// minNonceLength refuses nonces that anyone could find from the hash in a stolen token.
+const minNonceLength = 16
 
 // OpenIDToken checks the ID token that a native app has got from a provider, and returns it as a
 // ticket. The token has only the hash of the app's nonce, so a token alone opens nothing. The
@@ -32,6 +36,9 @@ func (s *Service) OpenIDToken(ctx context.Context, req wire.ExchangeRequest) (
 	case len(p.nativeClientIDs()) == 0:
 		return nil, nil, fault.New(fault.PermissionDenied, "the provider %q accepts no ID tokens; add "+
 			"your app's client id to its native_client_ids in auth.oauth", p.Name())
+	case utf8.RuneCountInString(req.Nonce) < minNonceLength:
+		return nil, nil, fault.New(fault.InvalidParameter, "nonce must have at least %d characters; "+
+			"make a random one for each sign-in, such as a UUID", minNonceLength)
 	case p.Kind() != apple && (req.AuthorizationCode != "" || name != appleName{}):
 		return nil, nil, fault.New(fault.InvalidParameter,
 			"authorization_code, given_name and family_name are only for Apple; leave them out")

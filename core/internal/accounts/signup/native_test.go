@@ -120,6 +120,10 @@ func TestService_Exchange_nativeRefusals(t *testing.T) {
 	refused(fault.InvalidCredentials, "apple", func(r *wire.ExchangeRequest) {
 		r.AuthorizationCode = w.native("apple", person("2", "", false)).AuthorizationCode
 	})
+	refused(fault.InvalidParameter, "google", func(r *wire.ExchangeRequest) {
+		r.Nonce = r.Nonce[:15]
+		r.IDToken, _ = w.providers["google"].Native(ana, r.Nonce)
+	})
 	refused(fault.PermissionDenied, "one", func(*wire.ExchangeRequest) {})
 	refused(fault.NotFound, "apple", func(r *wire.ExchangeRequest) { r.Provider = "other" })
 	refused(fault.InvalidParameter, "google", func(r *wire.ExchangeRequest) { r.AuthorizationCode = "x" })
@@ -133,7 +137,7 @@ func TestService_Exchange_nativeIsLimited(t *testing.T) {
 	w.exchange("", nobody, w.native("google", person("1", "", false)))
 	w.exchange(fault.RateLimitExceeded, nobody, w.native("google", person("2", "", false)))
 	for range 18 {
-		w.exchange(fault.InvalidCredentials, nobody, wire.ExchangeRequest{Provider: "google", IDToken: "x", Nonce: "x"})
+		w.exchange(fault.InvalidCredentials, nobody, wire.ExchangeRequest{Provider: "google", IDToken: "x", Nonce: rand.Text()})
 	}
 	w.exchange(fault.RateLimitExceeded, nobody, w.native("google", person("1", "", false)))
 }
