@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
+	"fmt"
 	"math/big"
 	"net/http"
 	"net/url"
@@ -58,24 +59,42 @@ type authorization struct {
 	clientID string
 }
 
+// NewApple returns a handler that the caller serves at a URL.
+func NewApple(url string) (*Apple, error) { return appleOver(NewSignIn("apple", url)) }
+
 // StartApple serves an Apple on a loopback port until the end of the test.
 func StartApple(t testing.TB) *Apple {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	a, err := appleOver(StartSignIn(t, "apple"))
 	if err != nil {
 		t.Fatal(err)
+	}
+	return a
+}
+
+func appleOver(p *SignIn) (*Apple, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	a := &Apple{
-		SignIn: StartSignIn(t, "apple"), public: &key.PublicKey, tokens: make(map[string]authorization),
+		SignIn: p, public: &key.PublicKey, tokens: make(map[string]authorization),
 		PrivateKey: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
 	}
 	a.apple, a.CheckClient = a, a.checkSecret
 	a.Metadata = Object{"revocation_endpoint": a.URL + revokePath}
-	return a
+	return a, nil
+}
+
+// Setting returns the provider's entry of auth.oauth as JSON.
+func (a *Apple) Setting() string {
+	return fmt.Sprintf(`{"name": "apple", "provider": "apple", "issuer": %q, "client_id": %q, `+
+		`"native_client_ids": %q, "team_id": %q, "key_id": %q, "private_key": %q}`,
+		a.URL, ClientID, NativeClientID, AppleTeamID, AppleKeyID, a.PrivateKey)
 }
 
 const revokePath = "/revoke"

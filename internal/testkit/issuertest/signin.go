@@ -87,13 +87,24 @@ func StartSignIn(t testing.TB, kind string) *SignIn {
 // SignInEnv returns the environment variables with which a server offers one provider, whose name
 // is its kind.
 func SignInEnv(kind, url string, nativeClientIDs ...string) []string {
+	return ProvidersEnv(SignInSetting(kind, url, nativeClientIDs...))
+}
+
+// ProvidersEnv is SignInEnv for any entries of auth.oauth.
+func ProvidersEnv(entries ...string) []string {
+	return []string{"KALAMDB_AUTH_REDIRECT_URLS=" + AppURL,
+		"KALAMDB_AUTH_OAUTH=[" + strings.Join(entries, ", ") + "]"}
+}
+
+// SignInSetting returns the entry of auth.oauth for a SignIn, as JSON.
+func SignInSetting(kind, url string, nativeClientIDs ...string) string {
 	native := "" // the previous release refuses the key
 	if len(nativeClientIDs) > 0 {
 		native = fmt.Sprintf(`, "native_client_ids": %q`, strings.Join(nativeClientIDs, " "))
 	}
-	return []string{"KALAMDB_AUTH_REDIRECT_URLS=" + AppURL, fmt.Sprintf(`KALAMDB_AUTH_OAUTH=`+
-		`[{"name": %q, "provider": %[1]q, "issuer": %q, "client_id": %q, "client_secret": %q%s}]`,
-		kind, url, ClientID, ClientSecret, native)}
+	return fmt.Sprintf(
+		`{"name": %q, "provider": %[1]q, "issuer": %q, "client_id": %q, "client_secret": %q%s}`,
+		kind, url, ClientID, ClientSecret, native)
 }
 
 // Authorize has a user consent to the request in a location, and returns the response's parameters.

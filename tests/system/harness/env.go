@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
@@ -62,6 +63,9 @@ type Env struct {
 	Relay string
 	// Provider is like Relay, for the provider of auth.oauth. It is also "" without auth.guests.
 	Provider string
+	// Apple is a second provider, which one workload may serve at its URL. It is nil without
+	// Provider, and in a scenario with the previous release.
+	Apple *issuertest.Apple
 
 	config    Config
 	settings  []string

@@ -14,6 +14,7 @@ import (
 var all = map[string]func(*actor) script{
 	"accounts":     accounts,
 	"answers":      answers,
+	"apple":        appleGrants,
 	"backups":      backups,
 	"bucket":       bucket,
 	"catalogue":    catalogue,
