@@ -104,7 +104,7 @@ func (f *Files) beginHere(
 	if err := f.Exec.MayUse(b.Who, t, true); err != nil {
 		return err
 	}
-	if err := f.checkBeginning(ctx, t, &b); err != nil {
+	if err := f.checkUnfinished(ctx, b.Who, t, b.Upload); err != nil {
 		return err
 	}
 	d := draft{ID: f.Gen.ULID(), Until: f.Now().UTC().Add(draftTime), Upload: b.Upload,

@@ -207,6 +207,7 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 		return draft{}, err
 	}
 	declares, before := a.Size != 0 || a.Empty, d.charge(f.Now())
+	sizeWasUnknown := u.Size == unknownSize
 	switch {
 	case d.Ended != nil:
 		d.Upload = u
@@ -228,6 +229,11 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 	default:
 		u.Offset, u.Sum = u.Offset+a.Part.Size, a.Sum
 		d.Parts = append(d.Parts, a.Part)
+	}
+	if sizeWasUnknown {
+		if err := f.checkProgress(ctx, a.Who, t, &d); err != nil {
+			return draft{}, err
+		}
 	}
 	return d, f.charged(ctx, a.Who.Owner(), d.charge(f.Now())-before, func() error {
 		return f.saveUpload(ctx, a.Who, &d, seq)

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/records/applied"
+	"github.com/kalamdb/kalamdb-go/internal/text/filelabel"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -138,19 +139,16 @@ func (o *Owners) Attach(ctx context.Context, id session.Identity, r io.Reader) (
 	return e, nil
 }
 
-// maxLabel bounds the name and the type of an attached file, which no quota counts.
-const maxLabel = 4096
-
 // AttachFile keeps a file that comes with a statement, with its name and type, "" where its sender
 // has said none.
 func (o *Owners) AttachFile(
 	ctx context.Context, id session.Identity, name, kind string, r io.Reader,
 ) (Export, error) {
-	if len(name) > maxLabel {
-		name = name[:maxLabel/2] + name[len(name)-maxLabel/2:] // keeps the start and the extension
+	if err := filelabel.Check("Content-Type", kind); err != nil {
+		return Export{}, err
 	}
-	if len(kind) > maxLabel {
-		kind = ""
+	if half := filelabel.MaxBytes / 2; len(name) > filelabel.MaxBytes {
+		name = name[:half] + name[len(name)-half:] // keeps the start and the extension
 	}
 	kept, err := o.Files.Take(ctx, id, r)
 	if err != nil {

@@ -32,7 +32,8 @@ type Import struct {
 	Author ident.UserID `json:"author,omitempty"`
 	// BoundUser is the user whose grants and policies apply, or "" if none do.
 	BoundUser ident.UserID `json:"bound_user,omitempty"`
-	// LongKeys lifts limits.key_size, because this server has written the archive or a dba imports it.
+	// LongKeys lifts limits.key_size and the limit on content types, because this server has written
+	// the archive or a dba imports it.
 	LongKeys bool `json:"long_keys,omitempty"`
 }
 

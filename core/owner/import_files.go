@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/internal/text/filelabel"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -113,6 +114,10 @@ func (m *fileImport) check(ctx context.Context) error {
 		}
 		if f.unchanged() {
 			continue
+		}
+		if len(f.Type) > filelabel.MaxBytes && !m.from.LongKeys {
+			return fault.New(fault.InvalidParameter, "the content type of %.100q is longer than %d "+
+				"bytes; ask a dba to run the import", f.Path, filelabel.MaxBytes)
 		}
 		if largest = max(largest, f.Size); !counted[f.Sum] {
 			counted[f.Sum], total = true, total+f.Size

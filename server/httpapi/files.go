@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/text/filelabel"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/uploads"
@@ -208,6 +209,9 @@ func (a *API) putFile(x *exchange) error {
 		return err
 	}
 	sent := files.Sent{Ref: ref, Type: typeOf(x.r, ref.Path)}
+	if err := filelabel.Check("Content-Type", sent.Type); err != nil {
+		return err
+	}
 	if sent.IfSum, sent.IfNone, err = conditions(x.r); err != nil {
 		return err
 	}

@@ -103,3 +103,56 @@ func TestUploads_pathAndTypeFromUppy(t *testing.T) {
 		t.Errorf("the files are %s", got)
 	}
 }
+
+func TestUploads_policyOnDeferredLength(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t)
+	s.MustSQL(t, servertest.Root(),
+		"CREATE POLICY sized ON chat.user_files FOR INSERT CHECK (path LIKE 'ok/%' AND NEW.size > 2 AND NEW.size < 10)")
+	begin := func(path string, status int) string {
+		t.Helper()
+		return tus(t, s, "POST", wire.PathUploads, "", status, "Upload-Defer-Length", "1",
+			"Upload-Metadata", tusMetadata("namespace", "chat", "path", path)).Get("Location")
+	}
+	begin("other", 403)
+
+	at := begin("ok/fits", 201)
+	tus(t, s, "PATCH", at, "a", 204, "Upload-Offset", "0")
+	tus(t, s, "PATCH", at, "bcdefghi", 204, "Upload-Offset", "1")
+	tus(t, s, "PATCH", at, "", 204, "Upload-Offset", "9", "Upload-Length", "9")
+
+	at = begin("ok/grows", 201)
+	tus(t, s, "PATCH", at, "abcde", 204, "Upload-Offset", "0")
+	tus(t, s, "PATCH", at, "fghij", 403, "Upload-Offset", "5")
+	tus(t, s, "HEAD", at, "", 404)
+
+	tus(t, s, "PATCH", begin("ok/declares", 201), "a", 403, "Upload-Offset", "0", "Upload-Length", "10")
+	rows := s.MustSQL(t, user("alice"), "SELECT path, uploaded FROM chat.user_files")
+	if got := fmt.Sprint(rows[0].Rows); got != "[[ok/fits 9]]" {
+		t.Errorf("the files are %s", got)
+	}
+}
+
+func TestFiles_longTypeOrName(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t)
+	s.MustSQL(t, servertest.Root(), "CREATE TABLE chat.notes (id INT PRIMARY KEY, photo FILE)")
+	send := func(want int, method, path, contentType, body string) {
+		t.Helper()
+		res, answer := s.Do(t, method, path, strings.NewReader(body), user("alice"), servertest.With("Content-Type", contentType))
+		if res.StatusCode != want || want == 400 && !strings.Contains(string(answer), "the limit is 4096") {
+			t.Errorf("%s: got %s, want %d: %.200s", method, res.Status, want, answer)
+		}
+	}
+	for size, status := range map[int]struct{ upload, form int }{4096: {201, 200}, 4097: {400, 400}} {
+		long := "a/" + strings.Repeat("b", size-2)
+		send(status.upload, "PUT", wire.PathFiles+"chat/put", long, "x")
+		send(status.form, "POST", wire.PathSQL, "multipart/form-data; boundary=B",
+			"--B\r\nContent-Disposition: form-data; name=sql\r\n\r\nINSERT INTO chat.notes VALUES (1, FILE('f'))\r\n"+
+				"--B\r\nContent-Disposition: form-data; name=f; filename=f\r\nContent-Type: "+long+"\r\n\r\nx\r\n--B--\r\n")
+		for _, key := range []string{"filetype", "type", "filename", "name"} {
+			tus(t, s, "POST", wire.PathUploads, "", status.upload, "Upload-Length", "1",
+				"Upload-Metadata", tusMetadata("namespace", "chat", "path", "tus", key, long))
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/internal/text/filelabel"
 )
 
 // sentOf returns what the metadata of an upload say of its file.
@@ -19,7 +20,11 @@ func sentOf(meta handler.MetaData) (sent files.Sent, err error) {
 	others := make(map[string]string)
 	for k, v := range meta {
 		switch k {
-		case "namespace", "path", "filename", "name", "filetype", "type":
+		case "namespace", "path":
+		case "filename", "name", "filetype", "type":
+			if err := filelabel.Check(k, v); err != nil {
+				return sent, err
+			}
 		default:
 			others[k] = v
 		}

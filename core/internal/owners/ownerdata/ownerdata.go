@@ -78,7 +78,7 @@ type Import struct {
 	Author ident.UserID
 	// BoundUser is the user whose grants and policies apply, or "" if none do.
 	BoundUser ident.UserID
-	// LongKeys lifts limits.key_size.
+	// LongKeys lifts limits.key_size and the limit on content types.
 	LongKeys bool
 	// Began and BeganAt are the shard's seq and the time just before the first write. They are zero
 	// until then, unless an interrupted attempt has written something.
