@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/internal/textcache"
 	"github.com/kalamdb/kalamdb-go/internal/timeguard"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -209,9 +210,9 @@ func (s *Service) Basic(ctx context.Context, user, password string) (session.Ide
 		if err != nil {
 			return session.Identity{}, err
 		}
-		secret := ""
-		if u != nil && u.Deleted == nil {
-			secret = u.Secret
+		secret, err := passwordHashOf(ctx, u)
+		if err != nil {
+			return session.Identity{}, err
 		}
 		key := sha256.Sum256([]byte(secret + "\x00" + user + "\x00" + password))
 		if until, ok := s.verified.Get(key); ok && secret != "" && s.opts.Now().Before(until) {
@@ -293,9 +294,9 @@ func (s *Service) checkFrom(ctx context.Context, from source, id ident.UserID, p
 	if err != nil {
 		return nil, err
 	}
-	secret := ""
-	if u != nil && u.Deleted == nil {
-		secret = u.Secret
+	secret, err := passwordHashOf(ctx, u)
+	if err != nil {
+		return nil, err
 	}
 	ok, err := s.hasher.Check(ctx, secret, password)
 	if err == nil && !ok {
@@ -314,6 +315,15 @@ func (s *Service) checkFrom(ctx context.Context, from source, id ident.UserID, p
 		s.replaceImportedHash(ctx, u, password)
 	}
 	return u, nil
+}
+
+// passwordHashOf returns the hash to check a password against, or "" for a missing account. It
+// fails for an account that this client may not use with any password.
+func passwordHashOf(ctx context.Context, u *ddl.User) (string, error) {
+	if u == nil || u.Deleted != nil {
+		return "", nil
+	}
+	return u.Secret, lanpeer.CheckRole(ctx, u.Role)
 }
 
 // replaceImportedHash stores our own hash of a password that was just verified. The password stays

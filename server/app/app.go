@@ -34,6 +34,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/front"
 	"github.com/kalamdb/kalamdb-go/server/httpapi"
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 	"github.com/kalamdb/kalamdb-go/server/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/server/metrics"
 	"github.com/kalamdb/kalamdb-go/server/uploads"
@@ -193,12 +194,13 @@ func newServer(
 			UserStatements: c.UserLimits.Statements, Connections: listener,
 			PublicMetrics: c.Metrics.Public, PublicClients: c.Live.PublicClients,
 			Version: opts.Build.Version, Revision: opts.Build.Revision, Console: c.Console.Enabled,
-			ConsolePort: c.Console.Port, LocalConsole: c.LANHost != "", Site: site,
+			ConsolePort: c.Console.Port, Site: site,
 		}),
 	}
 	s.requests, s.cutRequests = context.WithCancel(life)
+	api := devhost.ServeLAN(s.api, c.LANHost, caller.Local)
 	other := &http.Server{
-		Handler: checkingHosts(s.api, c, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
+		Handler: checkingHosts(api, c, opts.Dev), ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout: c.Server.IdleTimeout, MaxHeaderBytes: int(c.Limits.HeaderSize),
 		MaxHeaderValueCount: int(c.Limits.HeaderSize), // package front bounds their memory
 		BaseContext:         func(net.Listener) context.Context { return s.requests },
@@ -206,7 +208,7 @@ func newServer(
 		HTTP2:               http2Config(c.API.StreamWriteTimeout),
 	}
 	s.mux = mux.NewServer(s.requests, mux.Options{
-		Handler: s.api, IdleTimeout: c.Server.IdleTimeout, WriteTimeout: c.API.StreamWriteTimeout,
+		Handler: api, IdleTimeout: c.Server.IdleTimeout, WriteTimeout: c.API.StreamWriteTimeout,
 		Logger: log,
 	})
 	s.front = front.New(s.requests, front.Options{
@@ -250,7 +252,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	callers := &caller.Resolver{
 		Proxies: proxies,
 		Auth:    db.Auth(), Dev: opts.Dev, TrustedUserHeader: s.config.Auth.TrustedUserHeader,
-		AllowedOrigins: s.config.Auth.AllowedOrigins, LANHost: s.config.LANHost, Logger: s.log,
+		AllowedOrigins: s.config.Auth.AllowedOrigins, Logger: s.log,
 	}
 	s.sockets = ws.New(s.requests, ws.Options{
 		Engine: db, Topics: db.Topics(), Callers: callers, Logger: s.log, Connections: s.listener,

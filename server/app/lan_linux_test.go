@@ -91,3 +91,41 @@ func TestRun_keepsDbasOffTheLAN(t *testing.T) {
 		}
 	}
 }
+
+func TestRun_hidesFromTheLANWhetherADbasPasswordIsRight(t *testing.T) {
+	t.Parallel()
+	s := servertest.Start(t, "KALAMDB_SERVER_LAN_HOST=127.0.0.2")
+	const right = "a long password"
+	s.MustSQL(t, servertest.Root(), "CREATE USER boss WITH PASSWORD '"+right+"' ROLE dba")
+	s.MustSQL(t, servertest.Basic("boss", right), "SELECT 1") // the server now remembers the password
+	network := servertest.With("Via", "1.1 phone")
+	post := func(path, body string, headers ...servertest.Header) string {
+		_, answer := s.Do(t, http.MethodPost, path, strings.NewReader(body), append(headers, network)...)
+		return string(answer)
+	}
+	socket := func(password string) string {
+		c, err := blackbox.Dial(t.Context(), s.URL, http.Header{"Via": {"1.1 phone"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		err = c.Send(map[string]string{"type": "authenticate", "method": "basic", "username": "boss", "password": password})
+		answer, readErr := c.ReadRaw()
+		if err = cmp.Or(err, readErr); err != nil {
+			t.Fatal(err)
+		}
+		return string(answer)
+	}
+	for _, password := range []string{right, "a wrong password"} {
+		for way, answer := range map[string]string{
+			"a login":   post(wire.PathLogin, `{"user": "boss", "password": "`+password+`"}`),
+			"a header":  post(wire.PathSQL, `{"sql": "SELECT 1"}`, servertest.Basic("boss", password)),
+			"the setup": post(wire.PathSetup, `{"password": "`+password+`"}`),
+			"a socket":  socket(password),
+		} {
+			if !strings.Contains(answer, "a dba only at localhost") {
+				t.Errorf("%s with %s: %s", way, password, answer)
+			}
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 )
 
@@ -46,8 +47,6 @@ type Resolver struct {
 	Dev               bool     // loopback peers need no credentials
 	TrustedUserHeader bool     // loopback peers may name the user by X-USER-ID
 	AllowedOrigins    []string // besides the server's own
-	// LANHost is server.lan_host. Pages at that address may call; see also OnLAN.
-	LANHost string
 	// Proxies are believed whom they pass on: see Client.
 	Proxies []netip.Prefix
 	Logger  *slog.Logger // is told of refused origins; nil for none
@@ -74,7 +73,7 @@ func (c *Resolver) Identify(r *http.Request) (session.Identity, error) {
 	}
 	id, err := c.credentials(r)
 	if err == nil {
-		err = devhost.CheckRole(id.Role, c.OnLAN(r))
+		err = lanpeer.CheckRole(r.Context(), id.Role)
 	}
 	if err != nil {
 		return session.Identity{}, err
@@ -84,9 +83,6 @@ func (c *Resolver) Identify(r *http.Request) (session.Identity, error) {
 	}
 	return c.Auth.ActAs(r.Context(), id, user)
 }
-
-// OnLAN reports whether the server is open on LANHost, and r is not Local. A dba is refused then.
-func (c *Resolver) OnLAN(r *http.Request) bool { return c.LANHost != "" && !Local(r) }
 
 // HasCredentials reports whether Identify has anything to go by: without it a
 // WebSocket may still authenticate by its first message.

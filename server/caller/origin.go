@@ -18,7 +18,7 @@ import (
 // may call, on whatever port they are.
 func (c *Resolver) CheckOrigin(r *http.Request) error {
 	origin := r.Header.Get("Origin")
-	if origin == "" || c.Allowed(origin) {
+	if origin == "" || c.Allowed(origin) || devhost.FromLANPage(r) {
 		return nil
 	}
 	u, err := url.Parse(origin)
@@ -37,11 +37,6 @@ func (c *Resolver) CheckOrigin(r *http.Request) error {
 
 // Allowed reports whether an origin is one of the allowed ones.
 func (c *Resolver) Allowed(origin string) bool {
-	if c.LANHost != "" {
-		if u, err := url.Parse(origin); err == nil && u.Hostname() == c.LANHost {
-			return true
-		}
-	}
 	return slices.Contains(c.AllowedOrigins, origin) ||
 		slices.Contains(c.AllowedOrigins, anyLocalOrigin) && localOrigin.MatchString(origin)
 }

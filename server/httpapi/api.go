@@ -82,8 +82,6 @@ type Options struct {
 	// ConsolePort is the only local port on which the console is served. If it is 0, the console is
 	// served on any port, unless there is a Site.
 	ConsolePort int
-	// LocalConsole serves the console only to requests for which caller.Local is true.
-	LocalConsole bool
 	// Site is the hosted app, or nil. It is served on all ports but ConsolePort.
 	Site *hosting.Site
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/server/caller"
-	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -83,7 +83,7 @@ func (x *exchange) approvedLogin(body *wire.LoginRequest) (_ auth.Tokens, warnin
 	ctx := x.Callers.Context(x.r)
 	login := func(ctx context.Context) (auth.Tokens, error) {
 		tokens, err := x.loginWith(ctx, body)
-		return tokens, cmp.Or(err, devhost.CheckRole(tokens.User.Role, x.Callers.OnLAN(x.r)))
+		return tokens, cmp.Or(err, lanpeer.CheckRole(ctx, tokens.User.Role))
 	}
 	if s, ok := x.Signup.(loginApprover); ok {
 		return s.ApproveLogin(ctx, caller.Address(x.Callers.Client(x.r)), login, x.bearerIfAny)
@@ -102,7 +102,7 @@ func (a *API) refresh(x *exchange) error {
 		return err
 	}
 	tokens, err := x.refreshWith(&body)
-	if err = cmp.Or(err, devhost.CheckRole(tokens.User.Role, x.Callers.OnLAN(x.r))); err != nil {
+	if err = cmp.Or(err, lanpeer.CheckRole(x.r.Context(), tokens.User.Role)); err != nil {
 		return x.lacking(err, "refresh_token", body.RefreshToken)
 	}
 	return a.ok(x, tokenResponse(tokens, x.unknown))
@@ -139,6 +139,9 @@ func (a *API) logout(x *exchange) error {
 }
 
 func (a *API) setup(x *exchange) error {
+	if err := lanpeer.CheckRole(x.r.Context(), ident.RoleDBA); err != nil {
+		return err
+	}
 	var body wire.SetupRequest
 	if err := decode(x, maxLoginBytes, &body); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/server/caller"
+	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
 )
@@ -175,7 +176,7 @@ func jsonDepth(text []byte) (deepest int) {
 func (x *exchange) checkMCPOrigin() error {
 	origin := x.r.Header.Get("Origin")
 	if origin == "" || x.Callers.Allowed(origin) || caller.Local(x.r) ||
-		strings.HasPrefix(x.MCP.URL, origin+"/") {
+		devhost.FromLANPage(x.r) || strings.HasPrefix(x.MCP.URL, origin+"/") {
 		return nil
 	}
 	return fault.New(fault.PermissionDenied,

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/internal/console"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -32,7 +33,7 @@ func (a *API) pageRoutes() {
 	a.mux.HandleFunc("/", a.count("other", func(w http.ResponseWriter, r *http.Request) {
 		onConsolePort := a.opts.ConsolePort != 0 && localPort(r) == a.opts.ConsolePort
 		hasConsole := onConsolePort || a.opts.ConsolePort == 0 && a.opts.Site == nil
-		isRemote := a.opts.LocalConsole && !caller.Local(r)
+		isRemote := lanpeer.IsMarked(r.Context())
 		if a.opts.Console && hasConsole && !isRemote && console.Serve(w, r) {
 			return
 		}

@@ -46,7 +46,6 @@ type conn struct {
 	budget     *live.Budget // limits the changes queued for this connection
 	slots      *fair.Slots  // limits a user's concurrent statements; nil for no limit
 	peer       string       // the client's address and port
-	onLAN      bool         // see caller.Resolver.OnLAN
 	upgradeID  string       // id of the HTTP request that opened the connection, for logs
 	trace      trace.Context
 	number     int64        // the connection's id in Server.Sessions

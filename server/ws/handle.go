@@ -17,9 +17,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/caller"
-	"github.com/kalamdb/kalamdb-go/server/internal/devhost"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
@@ -193,7 +193,7 @@ func (c *conn) verify(m *credentials) (id session.Identity, err error) {
 		err = fault.New(fault.InvalidParameter,
 			"unknown authentication method; use %q or %q", wire.MethodJWT, wire.MethodBasic)
 	}
-	return id, cmp.Or(err, devhost.CheckRole(id.Role, c.onLAN))
+	return id, cmp.Or(err, lanpeer.CheckRole(c.ctx, id.Role))
 }
 
 // finishLogin applies a login's result and sends it to the client. A login as a different user ends

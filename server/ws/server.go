@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/caller"
@@ -223,7 +224,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := newConn(s, netConn, leftover(rw.Reader))
 	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // marks the socket as in use until it closes
 	c.slots = fair.SlotsFrom(r.Context())
-	c.peer, c.onLAN = s.opts.Callers.Client(r), s.opts.Callers.OnLAN(r)
+	c.peer = s.opts.Callers.Client(r)
 	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
 	c.upgradeID = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {
@@ -232,6 +233,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.trace = trace.New()
 	}
 	c.ctx = auth.WithSource(c.ctx, caller.Address(c.peer))
+	if lanpeer.IsMarked(r.Context()) {
+		c.ctx = lanpeer.Mark(c.ctx)
+	}
 	if token, offered := strings.CutPrefix(shake.Protocol, wire.Subprotocol); offered {
 		login = true
 		id, err = c.verify(&credentials{Method: wire.MethodJWT, Token: token})

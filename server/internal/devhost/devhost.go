@@ -8,16 +8,18 @@
 package devhost
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/identity/lanpeer"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
@@ -67,13 +69,27 @@ func ValidateLAN(lanHost, host string) error {
 	return nil
 }
 
-// CheckRole refuses a dba who calls over the network that server.lan_host has opened.
-func CheckRole(role ident.Role, onLAN bool) error {
-	if onLAN && role == ident.RoleDBA {
-		return fault.New(fault.PermissionDenied, "this development server accepts a dba only at "+
-			"localhost; sign in as an ordinary user, or work on the server's machine")
+type lanHostKey struct{}
+
+// ServeLAN adds server.lan_host, which may be "", to each request's context, and marks the requests
+// that are not local with lanpeer.Mark.
+func ServeLAN(next http.Handler, lanHost string, isLocal func(*http.Request) bool) http.Handler {
+	if lanHost == "" {
+		return next
 	}
-	return nil
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx := context.WithValue(r.Context(), lanHostKey{}, lanHost)
+		if !isLocal(r) {
+			ctx = lanpeer.Mark(ctx)
+		}
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// FromLANPage reports whether a request's origin is at server.lan_host, on any port.
+func FromLANPage(r *http.Request) bool {
+	origin, err := url.Parse(r.Header.Get("Origin"))
+	return err == nil && r.Context().Value(lanHostKey{}) == origin.Hostname()
 }
 
 // Guard passes on only the requests whose Host is loopback or one of hosts, with any port and with
