@@ -168,6 +168,9 @@ type Error struct {
 	Position  int        `json:"position,omitempty"`  // 1-based byte offset in the whole SQL text
 	Retryable bool       `json:"retryable"`
 
+	// Reason is "account_deleted" if PathRefresh refuses a token because its account is gone.
+	Reason string `json:"reason,omitempty"`
+
 	// Details is only set between the nodes of a cluster. Clients never receive it.
 	Details string `json:"details,omitempty"`
 }

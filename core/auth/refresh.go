@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -18,6 +19,9 @@ import (
 func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 	return s.RefreshWithID(ctx, token, "")
 }
+
+// errAccountDeleted lets a device finish a deletion of the account whose response was lost.
+var errAccountDeleted = detail.WithReason(errToken, detail.AccountDeleted)
 
 var validRefreshID = regexp.MustCompile(`^[\w-]{16,128}$`)
 
@@ -51,6 +55,10 @@ func (s *Service) RefreshWithID(ctx context.Context, token, refreshID string) (T
 			refused = errToken
 			return false
 		}
+		if u.Deleted != nil {
+			refused = errAccountDeleted
+			return false
+		}
 		if refused = s.void(c, u, seq); refused != nil {
 			return false
 		}
@@ -60,7 +68,9 @@ func (s *Service) RefreshWithID(ctx context.Context, token, refreshID string) (T
 		return refused == nil && s.markSeen(u) || changed
 	})
 	if account == nil {
-		refused = s.refuseUnknown(token)
+		if refused = s.refuseUnknown(token); refused == error(errToken) {
+			refused = errAccountDeleted
+		}
 	}
 	if err == nil {
 		err = refused

@@ -1517,6 +1517,7 @@ components:
         code: {$ref: "#/components/schemas/ErrorCode"}
         message: {type: string}
         retryable: {type: boolean, description: Whether to retry the same request with backoff.}
+        reason: {type: string, description: "`account_deleted` if a refresh token's account is gone."}
         statement: {type: integer, description: "The number of the failed statement, from 1."}
         position: {type: integer, description: "The position in the SQL text, in bytes from 1."}
     ErrorResponse:

@@ -1,7 +1,7 @@
 // Package detail gives errors and messages typed details, so that code need not read their English.
 // A [Reason] distinguishes errors that share a code, and [Marks] locate the ids in a message. Both
-// travel between nodes, and clients see neither; see docs/format/error-details.md. The package has
-// no state and starts no goroutines.
+// travel between nodes, and clients see only [AccountDeleted]; see docs/format/error-details.md.
+// The package has no state and starts no goroutines.
 package detail
 
 import (
@@ -24,6 +24,9 @@ const (
 	Syntax         Reason = "syntax"         // the grammar rejects the statement
 	MigrationLock  Reason = "migration_lock" // a migration holds the writes to a table
 	PipesOnText    Reason = "pipes_on_text"  // a || seems meant to join text
+
+	// AccountDeleted means that a genuine refresh token's account was dropped or erased.
+	AccountDeleted Reason = "account_deleted"
 
 	// A model's provider has refused a request. Flows read these as the error_reason of GENERATE.
 	ModelContextFull   Reason = "model_context_full"

@@ -35,7 +35,7 @@ const shared = [
   "onGroups", "forget", "passed", "onChange", "reach", "shorten", "loginStorage", "readAgain", "beforeRefresh", "onClose", "feature",
   "onOmitted", "giveUp", "accepted", "told", "sorted", "publish", "take", "newest", "requireFeature", "backlog", "found", "enter",
   "handle", "fail", "answeredAt", "overdue", "shardKey", "isWrite", "suspendDuring", "signedOut", "noteTotpOff", "reissue", "expect",
-  "liveUser", "onUser", "restore", "optionalBearer", "wait", "maxMs", "loginRead", "readFile", "loadBody",
+  "liveUser", "onUser", "restore", "optionalBearer", "wait", "maxMs", "loginRead", "readFile", "loadBody", "encodedParams",
 ];
 /** Internal members of Client. Their short names start with "$", so that they don't collide with those of a subclass. */
 const clientMembers = [
@@ -52,6 +52,7 @@ const local = [
 /** Such names for files that also have names from `local`, or that are outside the main entry. */
 const scoped = Object.entries({
   drop: "subscription bound tenant connection",
+  remove: "subscription bound tenant connection",
   flush: "coalesce client",
   resume: "oauth client react-native/sign-in",
   finish: "oauth client react-native/sign-in",

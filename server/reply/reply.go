@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // retryAfter is what Retry-After says where the error doesn't, in seconds.
@@ -48,7 +49,11 @@ func Error(w http.ResponseWriter, err error, took time.Duration) error {
 
 // ErrorStatus writes err with a status that says more than the code table's.
 func ErrorStatus(w http.ResponseWriter, status int, err error, took time.Duration) error {
-	return JSON(w, status, wire.ErrorResponse{Status: wire.Failure, Error: wire.ErrorOf(err)}, took)
+	e := wire.ErrorOf(err)
+	if reason := detail.ReasonOf(err); reason == detail.AccountDeleted {
+		e.Reason = string(reason)
+	}
+	return JSON(w, status, wire.ErrorResponse{Status: wire.Failure, Error: e}, took)
 }
 
 // Headers sets the headers that go with err and returns its status.

@@ -20,6 +20,8 @@ export class KalamError extends Error {
   readonly statement: number;
   /** The byte position of the error in the SQL text, starting at 1; 0 if unknown. */
   readonly position: number;
+  /** @internal See docs/format/error-details.md. */
+  declare readonly reason: string | undefined;
 
   constructor(code: string, message: string, more: ErrorDetails = {}) {
     super(message, more.cause === undefined ? undefined : { cause: more.cause });
@@ -28,6 +30,7 @@ export class KalamError extends Error {
     this.retryable = more.retryable ?? retryableCodes.has(code);
     this.statement = more.statement ?? 0;
     this.position = more.position ?? 0;
+    if (more.reason) this.reason = more.reason;
   }
 }
 
@@ -37,6 +40,8 @@ export interface ErrorDetails {
   statement?: number | undefined;
   position?: number | undefined;
   cause?: unknown;
+  /** @internal */
+  reason?: string | undefined;
 }
 
 /** Codes that may pass by themselves, where a message does not say so. */

@@ -37,7 +37,8 @@ export class Subscription implements Tenant {
   private phase: typeof idle | typeof active | typeof ended = idle;
   /** @internal */
   notBefore = 0;
-  private readonly encodedParams: Json[] | undefined;
+  /** @internal */
+  encodedParams: Json[] | undefined;
   private failures = 0;
   /** @internal */
   schema: Column[] = [];

@@ -325,6 +325,27 @@ test("a phone whose app is ended", async (t) => {
     assert.deepEqual(phone.cleared, [id]);
   });
 
+  await t.test("keeps its data if the server gives no reason for refusing the token, like release 0.5", async (t) => {
+    const phone = phoneOf(t);
+    await phone.db.signInAsGuest();
+    await queueWrite(phone);
+    const { intercept, fetch: send } = phone.device;
+    phone.device.intercept = async (init) => {
+      if (!init.body.includes("ERASE")) return intercept(init);
+      assert.ok((await fetch(`${server.url}/v1/api/sql`, init)).ok);
+      phone.kill();
+      throw new TypeError("the response was lost");
+    };
+    await assert.rejects(phone.db.deleteAccount());
+    phone.device.fetch = async (url, init) => {
+      const response = await send(url, init);
+      return url.endsWith("/refresh") ? new Response((await response.text()).replace('"reason"', '"unknown"'), { status: response.status }) : response;
+    };
+    await phone.restart();
+    await until(() => phone.keychain.items.size === 0, "an empty keychain");
+    assert.deepEqual([await phone.restart(), hasWrite(phone), phone.cleared], [undefined, true, []]);
+  });
+
   await t.test("loses nothing by a deletion that the server never got, even if the login then ends", async (t) => {
     const phone = phoneOf(t);
     await phone.db.login("ben", secret);
@@ -420,6 +441,32 @@ for (const rotates of ["false", "true"]) {
       await logout;
       keychain.items = saved;
       open(); // a login that has already ended is forgotten
+      await completed();
+    });
+
+    await t.test("keeps the tokens of earlier logouts if it comes before they have been read", async () => {
+      const key = `kalamdb-logouts ${server.url}`;
+      const savedTokens = async () => JSON.parse(await storage.getItem(key)).refreshTokens;
+      const first = await subscribed();
+      network = (url, init) => (/logout|refresh/.test(url) ? offline() : fetch(url, init));
+      await assert.rejects(first.logout());
+      const [earlier] = await savedTokens();
+      await first.login("ben", secret);
+      await until(() => keychain.items.size === 2, "the login and the logout are saved");
+      first.close();
+
+      const readable = Promise.withResolvers();
+      const slow = { ...storage, getItem: (name) => (name === key ? readable.promise.then(() => storage.getItem(name)) : storage.getItem(name)) };
+      const db = start(slow, { fetch: (url, init) => network(url, init) });
+      await db.me();
+      const later = db.auth.tokens.refreshToken;
+      const logout = assert.rejects(db.logout(), { code: "UNREACHABLE" });
+      await new Promise(setImmediate); // the storage needs only microtasks, so a write that does not wait has happened
+      readable.resolve();
+      await logout;
+      assert.deepEqual(await savedTokens(), [earlier, later]);
+      network = fetch;
+      db.wake();
       await completed();
     });
 

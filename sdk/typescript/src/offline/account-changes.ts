@@ -91,9 +91,9 @@ export class AccountChanges {
     }));
   }
 
-  /** Logs out if the end of the login shows that the server has erased the account, as it was asked to. */
+  /** Logs out if the server has erased the account, as it was asked to. Release 0.5 gives no reason, so the data then stays. */
   noteLoginEnd(error: KalamError): void {
-    if (!this.current || this.record.state.erasing !== this.current || !isUnknownAccount(error)) return;
+    if (!this.current || this.record.state.erasing !== this.current || error.reason !== "account_deleted") return;
     this.erased = this.logout();
     this.erased.catch((thrown) => warn(asError(thrown).message));
   }
@@ -226,9 +226,4 @@ export class AccountChanges {
 /** A refused token may be the answer to a retry, after the first attempt has erased the account. */
 function mayHaveRun(error: KalamError): boolean {
   return error.retryable || /^(UNREACHABLE|INTERNAL|CANCELLED|STATEMENT_TIMEOUT)$/.test(error.code) || isRefusal(error);
-}
-
-/** Only its message tells the token of an erased account from that of an ended login, whose unsent writes must stay. */
-function isUnknownAccount(error: KalamError): boolean {
-  return error.code === "INVALID_CREDENTIALS" && error.message.includes("the token is not valid");
 }
