@@ -2,8 +2,11 @@ package schema
 
 import (
 	"context"
+	"fmt"
+	"hash/fnv"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -75,5 +78,26 @@ func (m *module) writeDefinitions(relations []relation, procedures []procedure) 
 			m.printf("    %s: %s,\n", literal(p.name), literal(p.signature))
 		}
 	}
-	m.WriteString("  },\n};\n")
+	m.WriteString("  },\n")
+	m.writeResultHashes(procedures)
+	m.WriteString("};\n")
+}
+
+// writeResultHashes lets the client notice that a live call's stored rows have another type than
+// the page's. Users can't list the columns of a procedure's result, so they are not named.
+func (m *module) writeResultHashes(procedures []procedure) {
+	var lines []string
+	for _, p := range procedures {
+		if !p.granted || len(p.Result) == 0 {
+			continue
+		}
+		hash := fnv.New32a()
+		for _, f := range p.Result {
+			fmt.Fprintf(hash, "%q %q %t\n", f.Name, f.Types, f.Nullable)
+		}
+		lines = append(lines, fmt.Sprintf("    %s: \"%08x\",\n", literal(p.name), hash.Sum32()))
+	}
+	if len(lines) > 0 {
+		m.printf("  results: {\n%s  },\n", strings.Join(lines, ""))
+	}
 }

@@ -10,6 +10,8 @@ export interface AppSchema {
   tables: Record<string, Record<string, string>>;
   /** The parameters of each procedure. */
   procedures: Record<string, string>;
+  /** A hash of the row type of each procedure that returns rows. */
+  results?: Record<string, string>;
 }
 
 interface ExpectedColumn extends Pick<ColumnSchema, "name" | "data_type" | "nullable" | "labels"> {

@@ -16,8 +16,8 @@ import { sameRow, type Overlay, type Removal } from "./overlay.js";
 import { awaitRealKey, replaceInQuery, withAwaitedKeys } from "./real-keys.js";
 import type { TableSchema } from "./schema.js";
 import type { Session } from "./session.js";
-import { parseQuery } from "./sql/statements.js";
-import { hasExpired, hasSubquery, predates, queryName, stampsOf, type Position, type StoredResult } from "./stored-result.js";
+import { calledProcedure, parseQuery } from "./sql/statements.js";
+import { forgetCalls, hasExpired, hasSubquery, predates, queryName, stampsOf, type Position, type StoredResult } from "./stored-result.js";
 import { TableLink, type Shape } from "./table-link.js";
 import { sourceOf } from "./tables/projection.js";
 import type { WireStatement } from "./temporary-keys.js";
@@ -57,6 +57,11 @@ export function endsAccess(error: KalamError): boolean {
   return (/^(PERMISSION_DENIED|\w+_NOT_FOUND)$/.test(error.code) && !foreignErrors.has(error)) || isRefusal(error);
 }
 
+/** Reports whether the server has refused a call, which then returns no rows. That includes RAISE and a dropped procedure. */
+function refusesCall(error: KalamError): boolean {
+  return !error.retryable && !/^(CANCELLED|INTERNAL)$/.test(error.code) && !foreignErrors.has(error);
+}
+
 export function notSignedIn(): KalamError {
   return new KalamError("AUTH_REQUIRED", "the query starts when someone signs in");
 }
@@ -67,6 +72,8 @@ export class LocalLive extends Live {
   name = "";
   private session: Session | undefined;
   private link: TableLink | undefined;
+  /** Set for a CALL. Its rows are another owner's, so it has no link to the device's tables. */
+  private procedure: string | undefined;
   /** What the page's types say about the rows. It applies to those from the device, and not to the server's. */
   private rowType: RowType | undefined;
   /** Aborts when the query stops, or starts for another user. */
@@ -137,7 +144,8 @@ export class LocalLive extends Live {
         this.answerLocally("always");
         statement = await real;
         if (signal.aborted) return;
-        Object.assign(this.sub, statement);
+        Object.assign(this.sub, { sql: statement.sql }); // it is read-only for applications
+        this.sub.encodedParams = statement.params;
         if (statement.sql !== this.sql) this.watch(session, statement);
       }
     } catch (thrown) {
@@ -149,7 +157,8 @@ export class LocalLive extends Live {
     if (this.link) Object.assign(this.link.options, { name: this.name, params: statement.params });
     let saved = this.stores ? await session.cache.load<StoredResult>(this.name) : undefined;
     if (signal.aborted) return;
-    const { rowType } = this;
+    const { rowType, resultType } = this;
+    if (resultType !== undefined && saved?.resultType !== resultType) saved = undefined;
     if (saved && rowType && !(rowType.fitsColumns(saved.columns) && saved.rows.every((row) => rowType.fitsRow(row)))) saved = undefined;
     await this.link?.load(saved?.table !== undefined && this.fitsSchema(saved) ? saved.seq : undefined);
     if (signal.aborted) return;
@@ -218,15 +227,16 @@ export class LocalLive extends Live {
     session.tables.save(); // first, since the result relies on its table
     const result: StoredResult = {
       columns: this.columns, version, table: this.schema?.id, key, rows, cursor: this.grown ? undefined : cursor, ...this.position, at: Date.now(),
-      tableVersion: this.readsOtherTables ? this.schema?.version : undefined,
+      tableVersion: this.readsOtherTables ? this.schema?.version : undefined, resultType: this.resultType,
     };
     this.savedParts = session.cache.saveRows(this.name, result, key?.at(-1) ?? this.columns[0]?.name ?? "", this.savedParts);
   }
 
   protected override fail(error: KalamError): void {
-    if (endsAccess(error)) this.forget(error);
+    const losesRows = endsAccess(error) || (this.procedure !== undefined && refusesCall(error));
+    if (losesRows) this.forget(error);
     this.host.checkSchema();
-    this.showFinal(endsAccess(error) ? [] : this.result?.rows() ?? []);
+    this.showFinal(losesRows ? [] : this.result?.rows() ?? []);
     this.release();
     super.fail(error);
   }
@@ -282,6 +292,10 @@ export class LocalLive extends Live {
 
   private get schema(): TableSchema | undefined {
     return this.link && this.session?.schemas.peek(this.link.options.query.table);
+  }
+
+  private get resultType(): string | undefined {
+    return this.procedure && this.host.appSchema?.results?.[this.procedure];
   }
 
   private get shape(): Shape | undefined {
@@ -348,6 +362,8 @@ export class LocalLive extends Live {
     if (code === "GROUP_NOT_FOUND") {
       if (session && group !== undefined) void forgetGroup(session, group);
       this.host.checkGroups(); // the SQL may name the group
+    } else if (session && this.name && this.procedure && /^(PERMISSION_DENIED|NOT_FOUND)$/.test(code)) {
+      void forgetCalls(session.cache, this.name);
     } else if (code === "PERMISSION_DENIED" && query) {
       if (query.owner === undefined || this.schema?.kind === "shared") session?.tables.forgetTable(query.table);
       else void session?.tables.forgetOwner(query.owner, query.table);
@@ -361,6 +377,7 @@ export class LocalLive extends Live {
     const { namespace = settings.namespace, as: user = settings.as ?? session.account.id, lastRows, store } = this.given;
     const query = parseQuery(sql, { namespace, user, group: groupFor(this.given, settings) });
     this.unwatch();
+    this.procedure = calledProcedure(sql, namespace);
     this.rowType = this.host.appSchema && new RowType(this.host.appSchema, sql, namespace);
     this.readsOtherTables = Boolean(query?.joins) || hasSubquery(sql);
     const stops = [

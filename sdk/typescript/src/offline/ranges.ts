@@ -3,7 +3,7 @@ import { literal } from "../names.js";
 import type { Result } from "../requests.js";
 import type { Row } from "../values.js";
 import type { Column } from "../wire.js";
-import { dottedName, find, tokenize } from "./sql/tokens.js";
+import { dottedName, find, is, tokenize } from "./sql/tokens.js";
 import { compareValues, isTemporary } from "./sql/types.js";
 
 /** A key as an SQL literal, or null for the start or the end of all keys. */
@@ -20,6 +20,9 @@ export class RangeQuery {
 
   constructor(sql: string, private readonly key: string, private readonly run: (sql: string) => Promise<Result>) {
     const tokens = tokenize(sql);
+    if (is(tokens[0], "call")) {
+      throw new KalamError("INVALID_PARAMETER", "a list can't load a CALL in pages; use a live query, and give the procedure a parameter for the page");
+    }
     if (tokens.length === 0 || find(tokens, "order", "limit", "union", ";") < tokens.length) {
       throw new KalamError("INVALID_PARAMETER",
         'a list needs one SELECT without ORDER BY, LIMIT or UNION; use the options "key" and "pageSize" instead');

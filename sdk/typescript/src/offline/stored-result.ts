@@ -4,7 +4,9 @@ import type { LiveOptions } from "../live.js";
 import { groupFor } from "../options.js";
 import { encodeParam, type Row } from "../values.js";
 import type { Column } from "../wire.js";
+import type { Cache } from "./cache.js";
 import type { TableSchema } from "./schema.js";
+import { calledProcedure } from "./sql/statements.js";
 import { is, tokenize } from "./sql/tokens.js";
 import { stampOf, type Stamp } from "./tables/versions.js";
 import { flatten } from "./temporary-keys.js";
@@ -27,6 +29,8 @@ export interface StoredResult extends Position {
   tableVersion?: number | undefined;
   /** The table's id, if it was known. */
   table?: string | undefined;
+  /** For a CALL, the hash of the row type that the page has expected, if it had one. */
+  resultType?: string | undefined;
   key: string[] | undefined;
   rows: Row[];
   /** Missing if the query can't resume from these rows. */
@@ -41,6 +45,17 @@ export interface StoredResult extends Position {
 export function queryName({ settings }: Connection, sql: string, o: LiveOptions): string {
   return JSON.stringify([sql, o.params?.map(encodeParam) ?? [], o.namespace ?? settings.namespace, o.as ?? settings.as,
     groupFor(o, settings), o.lastRows, o.key]);
+}
+
+/** Deletes the results that differ from the named call's only in their arguments. */
+export async function forgetCalls(cache: Cache, name: string): Promise<void> {
+  const withoutArguments = (result: string): string => {
+    const [sql, , namespace, as, group] = JSON.parse(result) as [string, unknown, ...(string | null)[]];
+    return JSON.stringify([calledProcedure(sql, namespace ?? undefined), as, group]);
+  };
+  for (const [other] of await cache.list()) {
+    if (other.startsWith("[") && withoutArguments(other) === withoutArguments(name)) cache.remove(other);
+  }
 }
 
 /** Returns a function that gives the stamp up to which a result has an owner's changes. */

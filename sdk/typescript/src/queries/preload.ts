@@ -45,7 +45,9 @@ async function preload(
   const { sql, params, options } = request;
   const tokens = tokenize(sql);
   const verb = tokens[is(tokens[0], "with") ? find(tokens, "select", "insert", "update", "delete") : 0];
-  if (!is(verb, "select") || find(tokens, ";") < tokens.length) throw new KalamError("INVALID_PARAMETER", "only a single SELECT can be preloaded");
+  if (!is(verb, "select", "call") || find(tokens, ";") < tokens.length) {
+    throw new KalamError("INVALID_PARAMETER", "only a single SELECT or CALL can be preloaded");
+  }
   const { auth } = client;
   await auth.loading;
   const epoch = await auth.bind();
@@ -65,6 +67,7 @@ async function preload(
 async function firstRows(client: Client, { sql, options }: Request<LiveQueryOptions>, run: Run): Promise<Loaded> {
   const { lastRows } = options;
   const tokens = tokenize(sql);
+  if (is(tokens[0], "call")) await run(`SUBSCRIBE TO ${sql}`); // over HTTP, this only checks that it can be live, and so does not write
   const table = singleTable(tokens);
   const key = table ? await primaryKey(client, table, options) : [];
   const ordered = find(tokens, "order") < tokens.length;

@@ -92,6 +92,14 @@ function readTable(tokens: Token[], context: Context): [Target, string, Token[]]
   return [target, aliased ? rest.shift()!.text.toLowerCase() : name, rest];
 }
 
+/** Returns the full name of the procedure, if the statement is a CALL. */
+export function calledProcedure(sql: string, namespace: string | undefined): string | undefined {
+  const [verb, ...rest] = tokenize(sql);
+  if (!is(verb, "call")) return undefined;
+  const parts = dottedName(rest);
+  return `${parts.length > 1 ? parts[0] : namespace}.${parts.at(-1)}`.toLowerCase();
+}
+
 export function parseQuery(sql: string, context: Context): Query | undefined {
   const tokens = tokenize(sql);
   if (!is(tokens[0], "select") || find(tokens, "distinct", "group", "having", "union", "intersect", "except", "over", ";") < tokens.length) return undefined;

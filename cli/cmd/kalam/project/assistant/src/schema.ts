@@ -391,4 +391,9 @@ export const schema = {
     "app.open_wallet": "",
     "app.send": "prompt TEXT, chat_id BIGINT, attachment TEXT, replaces BIGINT",
   },
+  results: {
+    "app.add_note": "9c360f4b",
+    "app.list_notes": "7a12492c",
+    "app.send": "2a089475",
+  },
 };
