@@ -28,7 +28,7 @@ var errSkipRound = errStuck("skipped with the rest of its round: the user was dr
 // checkNamedUsers fails if a value in a statement names a user who is gone.
 func (s *Service) checkNamedUsers(r *run, text string) error {
 	if !literals.BeginsWith(text, "EXECUTE") && !literals.BeginsWith(text, "ALTER") &&
-		!literals.BeginsWith(text, "CREATE") {
+		!literals.BeginsWith(text, "CREATE") && !literals.BeginsWith(text, "COPY") {
 		return nil
 	}
 	p, params, err := s.bind(r, text)

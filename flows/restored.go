@@ -106,7 +106,7 @@ const lostColumn = "*"
 // lostResult returns the result of a statement for which lostInRestore is true.
 func lostResult(sql string) record {
 	if upper := strings.ToUpper(sql); strings.Contains(upper, "RETURNING") ||
-		strings.Contains(upper, "CALL") {
+		strings.Contains(upper, "CALL") || strings.Contains(upper, "COPY") {
 		return record{lostColumn: flowrun.DroppedCell(string(errResultLost))}
 	}
 	return nil

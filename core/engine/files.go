@@ -154,6 +154,9 @@ func (e *Engine) resendFiles(ctx context.Context, owner ident.UserID, sums []str
 	return e.Files().ResendAttached(ctx, owner, sums)
 }
 
+// fileCopier is wiring.Services.FileCopier.
+func (e *Engine) fileCopier() wiring.FileCopier { return e.files.Copier() }
+
 // Files returns the service that stores the files of users and groups.
 func (e *Engine) Files() *files.Files { return e.files }
 

@@ -168,6 +168,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.settler = &fulltext.Settler{Tables: e.tables, Catalog: e.catalog, Cold: e.cold,
 		Memory: e.memory, Quotas: quotas, Logger: e.opts.Logger}
 	e.settler.UseNodes(e.nodes)
+	e.wiring.FileCopier = e.fileCopier
 	parts := all.Parts{
 		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, SQL: e.sql, Gen: e.gen, Hub: e.hub,
 		Settler: e.settler, Memory: e.memory, Quotas: quotas, Wiring: e.wiring, Now: e.opts.Now,

@@ -21,7 +21,7 @@ const (
 var kindsByEffect = map[effect][]dialect.Kind{
 	changesRows: {
 		dialect.Insert, dialect.Update, dialect.Delete, dialect.Replace, dialect.Call,
-		dialect.UndoChanges,
+		dialect.UndoChanges, dialect.CopyFile,
 	},
 	destroysData: {
 		dialect.DropNamespace, dialect.TruncateTable, dialect.DropTable, dialect.DropUser,

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/importmark"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 // request returns the key and fingerprint under which the statement's result is recorded, so that a
@@ -178,7 +179,11 @@ func (r *run) recordFailure(ctx context.Context, emit Sink, failure error) error
 	if request == nil {
 		return failure
 	}
-	first, err := r.x.Commits.Conclude(ctx, request, r.id.Owner(), failure)
+	owner := r.id.Owner()
+	if n, ok := r.st.Node.(*ast.CopyFile); ok && !isTransaction {
+		owner = n.To
+	}
+	first, err := r.x.Commits.Conclude(ctx, request, owner, failure)
 	switch {
 	case err != nil:
 		return err

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -33,6 +34,9 @@ func rowStatements() map[dialect.Kind]*kindInfo {
 
 		dialect.ShowChanges: {handler: (*run).read},
 		dialect.UndoChanges: {handler: (*run).undo, verb: "restored"},
+
+		dialect.CopyFile: {handler: (*run).copyFile, verb: "copied", Row: statement.Row{
+			Who: access.Makers, Timeout: func(dialect.Node) time.Duration { return copyFileTimeout }}},
 
 		dialect.Begin:    {handler: (*run).begin},
 		dialect.Commit:   {handler: (*run).commit},

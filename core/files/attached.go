@@ -23,7 +23,7 @@ import (
 func (f *Files) Attach(
 	ctx context.Context, id session.Identity, t *ddl.Table, name, kind string, size int64, r io.Reader,
 ) (*exec.NewFile, error) {
-	return f.attach(ctx, id, t, name, kind, size, r, "")
+	return f.attach(ctx, id, folderFor(t), name, kind, size, r, "")
 }
 
 // AttachKept is Attach for a content that Take has stored for the owner from. The bytes need room
@@ -31,10 +31,19 @@ func (f *Files) Attach(
 func (f *Files) AttachKept(ctx context.Context, id session.Identity, t *ddl.Table,
 	name, kind string, from ident.UserID, k Kept,
 ) (*exec.NewFile, error) {
-	return f.attach(ctx, id, t, name, kind, k.Size, f.Read(ctx, k).Verified(), from)
+	return f.attach(ctx, id, folderFor(t), name, kind, k.Size, f.Read(ctx, k).Verified(), from)
 }
 
-func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, name, kind string,
+// folderFor returns the folder of the files that are attached to a table's rows.
+func folderFor(t *ddl.Table) Ref {
+	folder := string(t.Name)
+	if CheckPath(folder) != nil || path.Base(folder) != folder {
+		folder = "rows"
+	}
+	return Ref{Namespace: t.Namespace, Path: folder}
+}
+
+func (f *Files) attach(ctx context.Context, id session.Identity, folder Ref, name, kind string,
 	size int64, r io.Reader, paidBy ident.UserID,
 ) (*exec.NewFile, error) {
 	name = safeName(name)
@@ -44,13 +53,9 @@ func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, n
 	if kind == "" {
 		kind = "application/octet-stream"
 	}
-	folder := string(t.Name)
-	if CheckPath(folder) != nil || path.Base(folder) != folder {
-		folder = "rows"
-	}
 	file := f.Gen.ULID()
-	sent := Sent{Ref: Ref{Namespace: t.Namespace, Path: folder + "/" + file + "/" + name}, Type: kind,
-		Keep: file}
+	sent := Sent{Ref: folder, Type: kind, Keep: file}
+	sent.Path += "/" + file + "/" + name
 	respread := f.watchReplicas(id.Owner())
 	c, err := f.bring(ctx, id, sent, size, r, paidBy)
 	if err != nil {

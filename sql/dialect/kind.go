@@ -166,6 +166,7 @@ const (
 	RestoreTable
 	ApproveToolCall
 	DenyToolCall
+	CopyFile
 	kindEnd
 )
 

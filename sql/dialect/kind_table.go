@@ -268,6 +268,11 @@ var kinds = [kindEnd]KindInfo{
 		Form: "SHOW USAGE [FOR 'id']", Example: "SHOW USAGE FOR 'alice'"},
 	CopyUser: {Area: areaOwner, Text: "COPY USER", Class: Work, Who: whoOwnData,
 		Form: "COPY USER 'id' TO 'id'", Example: "COPY USER 'alice' TO 'alice-test'"},
+	CopyFile: {Area: areaOwner, Text: "COPY FILE", Class: Write, Who: whoMakers,
+		Form:    "COPY FILE 'id' IN ns FROM {USER | GROUP} 'id' TO {USER | GROUP} 'id'",
+		Example: "COPY FILE '01JHV3Q8Z5N4T7W2K9XB6MCDRE' IN chat FROM USER 'alice' TO GROUP 'room-42'",
+		Note: "Returns the `id` of the copy. " +
+			"See [files](../data/files.md#copying-to-another-owner)."},
 	EraseUser: {Area: areaOwner, Text: "ERASE USER", Class: Work, Who: whoOwn,
 		Form: "ERASE USER 'id' [WITH GROUPS]", Example: "ERASE USER 'alice'",
 		Note: "WITH GROUPS also erases the groups that the user created and that never had " +

@@ -1,6 +1,9 @@
 package dialect
 
-import "github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+import (
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
 
 // ownerID consumes the id of a user or a group behind a word, "" where that does not stand there.
 func (p *parser) ownerID(word string) (string, error) {
@@ -71,6 +74,42 @@ func (p *parser) copyUser() (Kind, Node, error) {
 		return 0, nil, err
 	}
 	return p.complete(CopyUser, &ast.CopyUser{From: string(from), To: string(to)})
+}
+
+// copyFile reads the rest of COPY FILE 'id' IN ns FROM owner TO owner.
+func (p *parser) copyFile() (_ Kind, _ Node, err error) {
+	n := new(ast.CopyFile)
+	if n.ID, err = p.text("a file id"); err != nil {
+		return 0, nil, err
+	}
+	if err := p.expect("IN"); err != nil {
+		return 0, nil, err
+	}
+	if n.Namespace, err = p.ownNamespace(); err != nil {
+		return 0, nil, err
+	}
+	if n.From, err = p.userOrGroupAfter("FROM"); err != nil {
+		return 0, nil, err
+	}
+	if n.To, err = p.userOrGroupAfter("TO"); err != nil {
+		return 0, nil, err
+	}
+	return p.complete(CopyFile, n)
+}
+
+// userOrGroupAfter consumes a word and then USER 'id' or GROUP 'id', and returns that owner.
+func (p *parser) userOrGroupAfter(word string) (ident.UserID, error) {
+	if err := p.expect(word); err != nil {
+		return "", err
+	}
+	switch {
+	case p.accept(wordUser):
+		return p.userID()
+	case p.accept(wordGroup):
+		group, err := p.groupID()
+		return group.Owner(), err
+	}
+	return "", p.failExpected("USER or GROUP")
 }
 
 // eraseUser reads ERASE USER 'id' [WITH GROUPS].

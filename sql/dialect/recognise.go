@@ -168,6 +168,9 @@ func (p *parser) tierStatement(word string) (Kind, Node, error) {
 	case wordImport:
 		return p.importUserData()
 	case wordCopy:
+		if p.accept(wordCopy, "FILE") {
+			return p.copyFile()
+		}
 		return p.copyUser()
 	case wordErase:
 		return p.eraseUser()

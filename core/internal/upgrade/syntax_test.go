@@ -42,6 +42,8 @@ func TestRelease_formsOfOtherDatabases(t *testing.T) {
 
 	for i, sql := range append(definitions,
 		"CREATE FLOW %s.f ON RUN DO (SELECT id FROM t ORDER BY a DESC NULLS LAST)",
+		"CREATE FLOW %s.f ON RUN DO (COPY FILE 'x' IN %[1]s FROM USER 'a' TO GROUP 'g')",
+		"CREATE FLOW %s.f ON RUN DO (COPY FILE EVENT.upload IN %[1]s FROM USER 'a' TO GROUP 'g')",
 		"ALTER TOPIC %s.news ADD SOURCE %[1]s.t ON INSERT WHERE a IS NOT DISTINCT FROM 1",
 	) {
 		if got := f.Fails(root, fault.Unsupported, fmt.Sprintf(sql, "app")); !strings.Contains(fmt.Sprint(got), "CLUSTER UPGRADE") {
@@ -58,6 +60,8 @@ func TestRelease_formsOfOtherDatabases(t *testing.T) {
 	f.Want(root, "0", "SELECT COUNT(*) FILTER (WHERE a IS DISTINCT FROM 1) FROM app.t")
 	f.Run(root, "CREATE VIEW app.old AS SELECT nulls first, CAST((SELECT 1 AS x) AS CHAR) AS c, 'a IS DISTINCT FROM b' AS s, "+
 		"sent + INTERVAL '7' DAY AS d, MAX(a) filter FROM (SELECT a, a AS nulls, sent FROM app.t) AS q GROUP BY nulls, sent")
+
+	f.Run(root, "CREATE VIEW app.aliased AS SELECT copy file FROM (SELECT 1 AS copy) AS q")
 
 	f.Run(root, "CLUSTER UPGRADE")
 	for _, sql := range definitions {

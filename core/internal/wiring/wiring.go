@@ -15,7 +15,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/flowpause"
@@ -32,6 +34,25 @@ type Services struct {
 	Accounts Accounts
 	// HasRowsOfOthers reports whether a table has rows of any owner but one, ignoring dropped ones.
 	HasRowsOfOthers func(context.Context, *ddl.Table, ident.UserID) (bool, error)
+	// FileCopier returns the service of COPY FILE, which is opened after the statements.
+	FileCopier func() FileCopier
+}
+
+// FileCopier copies files between owners. The receiver's shard must be on this node.
+type FileCopier interface {
+	// Stage copies the content of a file of from.Owner() into a draft of to.Owner().
+	Stage(ctx context.Context, from, to session.Identity, ns ident.NamespaceID, file string) (
+		StagedFile, error)
+	// Resend sends the content of a file to the current replicas of its owner's shard.
+	Resend(ctx context.Context, owner ident.UserID, ns ident.NamespaceID, file string) error
+}
+
+// StagedFile is a stored content that has no row yet. Its fields are those of exec.NewFile.
+type StagedFile struct {
+	ID        string
+	Plan      func() (insert string, params []value.Value, beside []command.Write, err error)
+	Release   func(context.Context)
+	Committed func(context.Context) error
 }
 
 // Accounts has the services for sign-up and sign-in.

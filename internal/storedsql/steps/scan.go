@@ -16,7 +16,7 @@ var afterTable = strings.Fields(`CROSS EXCEPT FETCH FOR FORCE FROM FULL GROUP HA
 	SET STRAIGHT_JOIN TABLE UNION USE USING VALUE VALUES WHERE WINDOW WITH`)
 
 // fromValue are the first words of statements in which a value, not a table, follows FROM.
-var fromValue = strings.Fields(`CONSUME IMPORT REPLAY RESTORE REVOKE`)
+var fromValue = strings.Fields(`CONSUME COPY IMPORT REPLAY RESTORE REVOKE`)
 
 // namedByString are the objects whose id after IF [NOT] EXISTS is a string, and so can be a value.
 var namedByString = strings.Fields(`GROUP INVITE STORAGE USER`)

@@ -27,6 +27,13 @@ type CopyUser struct {
 	From, To string // users or groups
 }
 
+// CopyFile is COPY FILE 'id' IN ns FROM {USER | GROUP} 'id' TO {USER | GROUP} 'id'.
+type CopyFile struct {
+	ID        string
+	Namespace ident.NamespaceID
+	From, To  ident.UserID // owners; see ident.GroupID.Owner
+}
+
 // EraseUser is ERASE USER 'id' [WITH GROUPS]. It deliberately has no Object method, so
 // that the user's ID does not appear in logs.
 type EraseUser struct {
@@ -48,4 +55,5 @@ func (*ShowExports) node()    {}
 func (*ImportUserData) node() {}
 func (*ShowUsage) node()      {}
 func (*CopyUser) node()       {}
+func (*CopyFile) node()       {}
 func (*EraseUser) node()      {}

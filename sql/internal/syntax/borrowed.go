@@ -44,6 +44,8 @@ func (l *tokenList) syntaxOf06() string {
 			return "IS DISTINCT FROM"
 		case l.startsFilter(i):
 			return "FILTER"
+		case l.startsCopyFile(i):
+			return "COPY FILE"
 		case l.isDefaultNullOrder(i):
 			return "NULLS " + l.word(i+1)
 		case l.is(i, "AS") && len(calls) > 0 && calls[len(calls)-1] == "CAST" && !isMySQLType,
@@ -52,6 +54,13 @@ func (l *tokenList) syntaxOf06() string {
 		}
 	}
 	return ""
+}
+
+// startsCopyFile reports whether COPY FILE starts at token i, and not a column copy with the alias
+// file. The id is a string, a parameter or a value such as NEW.attachment.
+func (l *tokenList) startsCopyFile(i int) bool {
+	return l.startsWith(i, "COPY", "FILE") && (l.is(i+3, "IN") && l.is(i+5, "FROM") ||
+		l.kind(i+2) == dialect.Identifier && l.kind(i+3) == dialect.Dot)
 }
 
 // borrowedForm rewrites the form that starts at token i, if there is one.

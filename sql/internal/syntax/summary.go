@@ -71,6 +71,7 @@ func (s *Summary) Params() iter.Seq[sqlsummary.Param] {
 			p := sqlsummary.Param{Number: paramNumber(s.text(i), before)}
 			p.InExecute = s.is(0, "EXECUTE") && i < body
 			p.NamesUser = s.startsWith(i-2, "AS", "USER") || s.startsWith(i-2, "ADD", "MEMBER") ||
+				s.startsWith(i-2, "TO", "USER") ||
 				s.is(1, "INVITE") && s.is(i-2, "USER") && s.text(i-1) == "="
 			if before++; !yield(p) {
 				return

@@ -115,6 +115,7 @@ var ofOthers = map[dialect.Kind]bool{
 	dialect.KillQuery:    true, // of a statement that runs
 	dialect.RetryFlowRun: true, // of a run that has failed
 	dialect.UndoChanges:  true, // of a label, which scripts can't send
+	dialect.CopyFile:     true, // of a file, which scripts can't upload
 	dialect.RestoreShard: true, // which would roll back the rows of other scripts
 	dialect.ClusterJoin:  true, dialect.ClusterLeave: true, dialect.ClusterReplace: true,
 	dialect.ClusterTransfer: true, dialect.ClusterRebalance: true,

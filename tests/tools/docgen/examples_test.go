@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
@@ -293,6 +294,12 @@ func (d *database) ownerExamples() {
 	d.attached = map[string]string{"alice.zip": upload.ID}
 	d.run("IMPORT USER DATA")
 	d.attached = nil
+	stored, err := d.Files().Put(d.t.Context(), engine.Identity{Caller: "alice", Role: ident.RoleUser},
+		files.Sent{Ref: files.Ref{Namespace: "chat", Path: "a.txt"}}, 1, strings.NewReader("a"))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	d.runWith("COPY FILE", "01JHV3Q8Z5N4T7W2K9XB6MCDRE", stored.ID)
 }
 
 func (d *database) backupExamples() {

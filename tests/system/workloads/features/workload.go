@@ -22,6 +22,7 @@ var all = map[string]func(*actor) script{
 	"counters":     counters,
 	"definitions":  definitions,
 	"exports":      exports,
+	"file_copies":  fileCopies,
 	"flows":        flows,
 	"flow_repair":  flowRepair,
 	"generate":     generate,
