@@ -181,7 +181,15 @@ func (j ownerResolver) recordMemberships(env *result.Env, set result.OwnerSet) e
 func (j ownerResolver) recordDocuments(
 	env *result.Env, k *catalog.Kept, owner ident.UserID, name string,
 ) {
-	t, shard := k.Table(), env.Layout().Of(owner)
+	j.recordOnShard(env, k, env.Layout().Of(owner), owner, name)
+}
+
+// recordOnShard is recordDocuments for a given shard. With the owner "", it records documents that
+// belong to the shard as a whole.
+func (j ownerResolver) recordOnShard(
+	env *result.Env, k *catalog.Kept, shard ident.ShardID, owner ident.UserID, name string,
+) {
+	t := k.Table()
 	if !j.state.InView(shard) {
 		return
 	}

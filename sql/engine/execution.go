@@ -91,6 +91,9 @@ func (x *execution) start() error {
 			}
 		}
 	}
+	if err := x.openGroup(p.statement); err != nil {
+		return err
+	}
 	x.Start(p.layout)
 	if err := x.requireEmbeddings(); err != nil {
 		return err

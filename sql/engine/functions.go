@@ -52,6 +52,11 @@ var own = map[string][2]string{
 		"Both distance functions accept EMBEDDING columns, parameters and text such as '[1, 0.5]'. " +
 		"Embeddings of different lengths fail with VALUE_OUT_OF_RANGE. NULL sorts first in ORDER BY, " +
 		"so filter out such rows with WHERE"},
+	"current_group": {"", "the id of the request's group, or in a policy of the group that owns " +
+		"the row. NULL outside a group"},
+	"is_member": {"user", "whether a user is a member of CURRENT_GROUP(), in any role; false for " +
+		"NULL, an invalid id or a dropped user. It fails outside a group, and for a caller who is " +
+		"not a member. A write or definer's procedure commits only if the answer still holds"},
 	"current_namespace": {"", "the current namespace"},
 	"current_role":      {"", "the caller's role"},
 	"current_user":      {"", "the same as CURRENT_USER_ID()"},
@@ -95,7 +100,7 @@ func Functions() []FunctionInfo {
 	var list []FunctionInfo
 	for _, def := range builtin.Functions() {
 		f := FunctionInfo{Name: strings.ToUpper(def.Name), Use: LiveSafe}
-		if def.Session && !isUserFunction(def.Name) {
+		if def.Session && !isFixedWhileLive(def.Name) {
 			f.Use = Allowed
 		}
 		if doc, ok := own[def.Name]; ok {
@@ -115,6 +120,8 @@ func Functions() []FunctionInfo {
 	return list
 }
 
-// isUserFunction reports whether a function returns the current user, which does not change
-// during a live query.
-func isUserFunction(name string) bool { return name == "current_user" || name == "current_user_id" }
+// isFixedWhileLive reports whether a function returns the current user or group, which do not
+// change during a live query.
+func isFixedWhileLive(name string) bool {
+	return name == "current_user" || name == "current_user_id" || name == builtin.CurrentGroup
+}

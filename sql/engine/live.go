@@ -28,7 +28,7 @@ import (
 type liveKey struct {
 	sql, params string
 	namespace   ident.NamespaceID
-	user        string // the userComment of a query that calls CURRENT_USER; otherwise ""
+	user        string // the user and the group, if the query calls a function of the session
 }
 
 // liveQuery is a compiled live query, which all users share.
@@ -85,7 +85,7 @@ func (x *execution) liveQuery(sql string) (*liveQuery, error) {
 	}
 	shared := liveKey{sql: sql, params: string(params), namespace: x.Env.Namespace}
 	private := shared
-	private.user = x.userComment()
+	private.user = x.userComment() + x.groupComment()
 	for _, key := range [...]liveKey{shared, private} {
 		if known, ok := x.engine.live.Get(key); ok && isCurrent(known.statement, x.Env.Catalog) {
 			return known, x.openAll(known.statement)
@@ -144,7 +144,12 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 				"changes the scores of all rows; run the search as a SELECT, or filter with LIKE").
 				At(0, x.text.Offset(call.Pos))
 		}
-		if !isUserFunction(call.Name) {
+		if call.Name == builtin.IsMember {
+			return nil, cannotLive("IS_MEMBER is not supported in a live query because a change of "+
+				"members would not update the result; subscribe to system.group_members instead").
+				At(0, x.text.Offset(call.Pos))
+		}
+		if !isFixedWhileLive(call.Name) {
 			return nil, cannotLive("function %s is not supported in a live query because its result "+
 				"does not depend only on the rows", strings.ToUpper(call.Name)).At(0, x.text.Offset(call.Pos))
 		}
@@ -194,8 +199,8 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 // only decide whether a member may read a table at all, which each subscription checks for itself.
 func privateReason(st *rel.Statement, r *predicate.Rerun) string {
 	switch {
-	case len(st.SessionCalls) > 0:
-		return fmt.Sprintf("it calls %s()", strings.ToUpper(st.SessionCalls[0].Name))
+	case userCall(st) != "":
+		return fmt.Sprintf("it calls %s()", strings.ToUpper(userCall(st)))
 	case r == nil:
 		return ""
 	case r.Incremental == nil:

@@ -170,10 +170,7 @@ func (x *execution) familyText(st *rel.Statement, q *predicate.Query, bounds []l
 			text = serde.AppendValue(append(text, '='), arg)
 		}
 	}
-	if len(st.SessionCalls) > 0 {
-		text = append(text, x.userComment()...)
-	}
-	return string(text)
+	return string(text) + x.sessionComment(st)
 }
 
 // locateKey implements liveshare.Plan.Locate.

@@ -57,9 +57,7 @@ func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (s
 	for _, c := range columns {
 		out.WriteString(" " + strconv.Quote(c.Name) + " " + c.Kind.String())
 	}
-	if out.WriteString(" */" + viewComments(st)); len(st.SessionCalls) > 0 {
-		out.WriteString(x.userComment())
-	}
+	out.WriteString(" */" + viewComments(st) + x.sessionComment(st))
 	return out.String(), nil
 }
 

@@ -70,6 +70,9 @@ func (e *Engine) openPolicy(
 	if err := x.prepare(); err != nil {
 		return nil, x.explain(err)
 	}
+	if err := x.openGroup(x.compiled.Statement); err != nil {
+		return nil, x.explain(err)
+	}
 	x.Start(x.compiled.layout)
 	return x, nil
 }

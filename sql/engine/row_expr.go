@@ -29,11 +29,11 @@ type rowProgram struct {
 }
 
 // newRowProgram returns a program for expressions that b has built, and for rows whose registers
-// start at first. It keeps nothing of the environment but who the user is.
+// start at first. It keeps nothing of the environment but the user and the group.
 func (x *execution) newRowProgram(b *expr.Builder, first int) *rowProgram {
 	p := &rowProgram{engine: x.engine, first: first, args: slices.Clone(x.Args),
 		env: result.Env{Caller: textcache.Copy(x.Env.Caller), User: textcache.Copy(x.Env.User),
-			Role: x.Env.Role, JSONParams: x.Env.JSONParams}}
+			Group: textcache.Copy(x.Env.Group), Role: x.Env.Role, JSONParams: x.Env.JSONParams}}
 	b.Track(&p.compiler)
 	p.compiler.Layout.Regs = b.NumRegs()
 	return p

@@ -25,6 +25,9 @@ func TestRelease_formsOfOtherDatabases(t *testing.T) {
 		"CREATE VIEW %s.v AS SELECT id FROM %[1]s.t WHERE sent > NOW() - interval '7 days'",
 		"CREATE PROCEDURE %s.p() DO (SELECT COUNT(*) FILTER (WHERE a > 1) FROM t)",
 		"CREATE POLICY p ON %s.t CHECK (NEW.a IS DISTINCT FROM 1)",
+		"CREATE POLICY assigned ON %s.t CHECK (IS_MEMBER(NEW.a))",
+		"CREATE VIEW %s.here AS SELECT current_group () AS id",
+		"CREATE PROCEDURE %s.agents() DO (SELECT 1 FROM t JOIN t u ON is_member(u.a))",
 		"ALTER TABLE %s.t ADD CHECK (a::boolean)",
 		"ALTER TABLE %s.t ADD b TEXT AS (CAST(a AS TEXT))",
 		"CREATE TABLE %s.u (id INT PRIMARY KEY, due TIMESTAMP DEFAULT (NOW() + '1 day'::interval))",
@@ -60,6 +63,8 @@ func TestRelease_formsOfOtherDatabases(t *testing.T) {
 	f.Want(root, "0", "SELECT COUNT(*) FILTER (WHERE a IS DISTINCT FROM 1) FROM app.t")
 	f.Run(root, "CREATE VIEW app.old AS SELECT nulls first, CAST((SELECT 1 AS x) AS CHAR) AS c, 'a IS DISTINCT FROM b' AS s, "+
 		"sent + INTERVAL '7' DAY AS d, MAX(a) filter FROM (SELECT a, a AS nulls, sent FROM app.t) AS q GROUP BY nulls, sent")
+	f.Run(root, `CREATE TABLE app.is_member (id INT PRIMARY KEY, current_group INT, is_member INT, KEY is_member (is_member));
+		CREATE PROCEDURE app.current_group() DO (INSERT INTO is_member (id, current_group) VALUES (1, 'IS_MEMBER(1)' = ''))`)
 
 	f.Run(root, "CREATE VIEW app.aliased AS SELECT copy file FROM (SELECT 1 AS copy) AS q")
 

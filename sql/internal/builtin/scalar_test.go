@@ -173,7 +173,7 @@ func checkDeclaredType(c scalarCall) (problem string) {
 
 func TestTable_NamesAreUnique(t *testing.T) {
 	defined := len(conditionals) + len(scalarFunctions) + len(jsonFunctions) + len(fileFunctions) + len(connectionFunctions) +
-		len(snippetFunctions) + len(callerFunctions) + len(embedFunctions)
+		len(snippetFunctions) + len(callerFunctions) + len(groupFunctions) + len(embedFunctions)
 	if defined != len(table) {
 		t.Errorf("%d definitions have %d names", defined, len(table))
 	}

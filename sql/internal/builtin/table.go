@@ -38,7 +38,7 @@ const Variadic = math.MaxInt
 // Only date_add, date_sub, adddate and subdate accept one, as their second argument. The
 // operators x + INTERVAL and x - INTERVAL are "+ interval" and "- interval" (x, n, unit).
 var table = index(conditionals, scalarFunctions, jsonFunctions, fileFunctions,
-	connectionFunctions, snippetFunctions, callerFunctions, embedFunctions)
+	connectionFunctions, snippetFunctions, callerFunctions, groupFunctions, embedFunctions)
 
 func index(lists ...[]Def) map[string]*Def {
 	byName := make(map[string]*Def)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -28,6 +29,8 @@ type Frame struct {
 	Env    *result.Env
 	Ctx    context.Context
 	Limits Limits
+	// IsMember tests the members of Env.Group. It is nil without a group, and in a forked frame.
+	IsMember func(ident.UserID) (bool, error)
 	// Execution is the *run.Execution that the frame belongs to, through which subqueries run.
 	Execution any
 	RowsRead  int64 // stored rows read so far

@@ -46,6 +46,8 @@ func (l *tokenList) syntaxOf06() string {
 			return "FILTER"
 		case l.startsCopyFile(i):
 			return "COPY FILE"
+		case l.functionOf06(i) != "":
+			return "the function " + l.functionOf06(i)
 		case l.isDefaultNullOrder(i):
 			return "NULLS " + l.word(i+1)
 		case l.is(i, "AS") && len(calls) > 0 && calls[len(calls)-1] == "CAST" && !isMySQLType,
