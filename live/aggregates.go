@@ -258,7 +258,7 @@ func (rr *resultRead) forEachChange(
 	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	im := rr.images()
-	for n := 1; changes.Next(); n++ {
+	for n := 1; changes.Next() && changes.Entry().Seq <= rr.historyEnd; n++ {
 		if n > most || n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}

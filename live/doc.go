@@ -47,7 +47,8 @@
 //
 // If a query does more than filter and project rows, the hub materializes its
 // result. This applies to windows (ORDER BY with LIMIT), to aggregates, and to
-// other queries, which are re-evaluated when their tables change.
+// other queries, which are re-evaluated when their tables change. If a query fixes columns by
+// equality, changes to rows with other values don't wake it; see result_wake.go.
 //
 // Subscribers receive the difference between their version of the result and the current one, as a
 // sequence of events to apply in order. The events have positions if the result is ordered. After

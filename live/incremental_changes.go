@@ -104,7 +104,7 @@ func (m *incremental) scanHistory(
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	im := rr.images()
 	maxKeys := min(max(len(m.rows)/2, minDirtyKeys), maxDirtyKeys)
-	for n := 1; changes.Next(); n++ {
+	for n := 1; changes.Next() && changes.Entry().Seq <= rr.historyEnd; n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}

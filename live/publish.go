@@ -50,30 +50,33 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	if sh == nil {
 		return
 	}
-	jobs := sh.collectJobs(applied, changes)
+	// Materialized results are marked as outdated before deliver advances the shard's seq. Otherwise
+	// Progress could report a cursor past these commits, and clients would skip their events.
+	outdated := outdatedResults{applied: applied}
+	jobs := sh.collectJobs(applied, changes, &outdated)
 	assignBudgets(jobs)
 	im := images{source: h.opts.Source}
 	for _, j := range jobs {
 		j.computeLookups(&im)
 	}
-	sh.findGroups(jobs)
+	sh.findGroups(jobs, &outdated)
 	for _, j := range jobs {
 		j.buildEvents(&im)
 	}
-	// Mark the materialized results as outdated before deliver advances the shard's seq. Otherwise
-	// Progress could report a cursor past these commits, and clients would skip their events.
-	outdated := sh.markOutdated(applied, changes, nil)
 	wake, finished := sh.deliver(applied, jobs)
 	for _, s := range finished {
 		h.unregister(s)
 	}
 	notifyEach(wake)
-	notifyEach(outdated)
+	notifyEach(outdated.wake)
 }
 
 // collectJobs advances sh.published, records expired rows, and groups the changes by table and
-// owner. It returns a job for each such pair that may have live subscriptions.
-func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
+// owner. It returns a job for each such pair that may have live subscriptions, and marks the
+// results that every change to the pair concerns.
+func (sh *shard) collectJobs(
+	applied clock.Seq, changes []Change, outdated *outdatedResults,
+) []*feedJob {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.published = max(sh.published, applied)
@@ -99,6 +102,9 @@ func (sh *shard) collectJobs(applied clock.Seq, changes []Change) []*feedJob {
 	}
 	var jobs []*feedJob
 	for _, f := range feeds {
+		for r := range f.results {
+			outdated.markLocked(r)
+		}
 		for _, g := range f.scanned {
 			if g.live > 0 {
 				f.job.addScan(newGroupJob(g))
@@ -125,11 +131,11 @@ func (j *feedJob) addScan(g *groupJob) {
 
 // findGroups adds to each job the queries whose equality filters match its changes. A subscription
 // that becomes live later needs no events, because it has read the changes from the store.
-func (sh *shard) findGroups(jobs []*feedJob) {
+func (sh *shard) findGroups(jobs []*feedJob, outdated *outdatedResults) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for _, j := range jobs {
-		j.findLocked()
+		j.findLocked(outdated)
 	}
 }
 

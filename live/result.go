@@ -25,7 +25,7 @@ import (
 //
 // All subscriptions with the same query and owner share one materializedResult. Its
 // versions are immutable, and each subscription references the last one that it received.
-// When a commit changes one of the query's tables, Publish only marks the result as
+// When a commit changes rows that the query may read, Publish only marks the result as
 // outdated and notifies the subscriptions. The first one to be polled updates the result
 // from the current view. Each then receives the difference between its own version and the
 // current one, which is built and encoded once for all that had the previous version.
@@ -72,8 +72,8 @@ func (v *version) shown(skip, size int) []*entry {
 // used by one goroutine at a time.
 type maintainer interface {
 	// maintain returns up to most entries of the result in rr's view, and whether
-	// more follow. since is the seq of the previous call's view, or 0 in the first
-	// call and after a failure. The returned slice is never modified later.
+	// more follow. since is a seq at which the previous call's result was still current, or 0
+	// in the first call and after a failure. The returned slice is never modified later.
 	maintain(ctx context.Context, rr *resultRead, since clock.Seq, most int) (
 		entries []*entry, more bool, err error)
 }
@@ -91,6 +91,8 @@ type materializedResult struct {
 
 	family *family // shares updates with queries that differ only in bounds; may be nil; set once
 
+	byValue bool // only some changes wake it; see result_wake.go; set once
+
 	memory memory.Account // charged for the result's rows; closed when the last subscription ends
 
 	// updateLock is held while the result is updated, and guards the fields below.
@@ -99,6 +101,7 @@ type materializedResult struct {
 	maintainer maintainer
 	rerun      *predicate.Rerun // runs the statement for the subscriber that holds the lock
 	since      clock.Seq        // seq of the view that the maintainer last read
+	skipped    quietRange       // the commits that the last update skipped
 	maxEntries int              // the limit on rows that the last update used
 	prev       *version
 	cur        *version
@@ -116,9 +119,11 @@ type materializedResult struct {
 
 	// Guarded by shard.mu.
 	pos        clock.Seq // cur is the result at this seq; 0 before the first update
-	touched    clock.Seq // seq of the last commit that changed one of the tables
+	touched    clock.Seq // seq of the last commit that may have changed the result
 	paused     bool      // updates wait until Options.RerunInterval after the last full run
 	pauseTimer *time.Timer
+	// sleptBeforeTouch has the commits before the one that made the result outdated.
+	sleptBeforeTouch quietRange
 }
 
 func newResult(h *Hub, sh *shard, g *queryGroup) *materializedResult {
@@ -200,6 +205,11 @@ func (r *materializedResult) deltaFor(
 	r.shard.mu.Lock()
 	d.pos = r.pos
 	baseSeq := s.resultSub.pos
+	if base == nil { // a new subscriber gets a recent cursor, even if the result has long slept
+		d.pos = r.sleptLocked().advance(d.pos)
+	} else if !base.rebuilt {
+		baseSeq = r.skipped.advance(baseSeq)
+	}
 	r.shard.mu.Unlock()
 	d.events, err = r.changes(ctx, base, baseSeq, size)
 	return d, err
@@ -264,6 +274,7 @@ func (r *materializedResult) update(
 	members := r.takeMemberChanges()
 	r.shard.mu.Lock()
 	needed, endsPause := r.touched, r.paused && r.touched > r.pos
+	slept, sinceTouched := r.sleptLocked(), r.sinceTouchedLocked()
 	r.shard.mu.Unlock()
 	rr, err := r.openFor(ctx, s)
 	if err != nil {
@@ -274,11 +285,11 @@ func (r *materializedResult) update(
 		m.plan = planWithExpressions(r.rerun.Incremental, rr.work.bound)
 	}
 	rr.rerun = r.rerun
-	rr.members = members
+	rr.members, rr.historyEnd = members, sinceTouched.end(rr.applied)
 	if !first {
 		rr.family, rr.needed = r.family, needed
 	}
-	entries, more, err := r.maintainer.maintain(ctx, rr, r.since, most)
+	entries, more, err := r.maintainer.maintain(ctx, rr, slept.advance(r.since), most)
 	usage.RowsRead += rr.rowsRead
 	// Rows that were reused from the previous version do not count as returned.
 	usage.RowsReturned = min(int64(len(entries)), usage.RowsRead)
@@ -293,6 +304,7 @@ func (r *materializedResult) update(
 		return err
 	}
 	r.since, r.maxEntries, r.updatedAt = rr.applied, most, r.hub.opts.Now()
+	r.skipped = slept
 	r.setVersion(r.nextSeq(rr), entries, more)
 	r.memory.Set(r.retainedSize())
 	// This update included changes that were waiting for Options.RerunInterval to pass. The timer
@@ -421,6 +433,8 @@ type resultRead struct {
 
 	rerun   *predicate.Rerun // runs the whole statement of a re-evaluated query
 	members memberChanges    // group members whose rows changed since the previous update
+
+	historyEnd clock.Seq // later changes in the view don't concern the result; set for an update
 
 	// family, if not nil, links similar queries. The maintainer may reuse an update of theirs that
 	// reaches at least the seq needed, and then sets applied to that update's seq.

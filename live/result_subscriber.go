@@ -300,7 +300,7 @@ func (rr *resultRead) concerns(changes *table.Changes, t *ddl.Table, im *images)
 	}
 	if plan := incrementalPlan(rr.query); plan != nil {
 		_, affects := relevance(plan, t, im)
-		return affects, nil
+		return affects && wakes(rr.query, t, im), nil
 	}
 	was, err := matches(rr.query, im.old, im.before)
 	if was || err != nil {

@@ -5,30 +5,40 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
-// watch creates the materialized result of a new query group, if its query needs
-// one, and registers it for changes to the query's tables. The caller holds sh.mu.
+// watch registers a new query group for the changes to its tables, and creates its materialized
+// result if its query needs one. The caller holds sh.mu.
 func (sh *shard) watch(h *Hub, g *queryGroup) {
-	if g.query.Kind() == predicate.Rows {
-		return
+	if g.query.Kind() != predicate.Rows {
+		g.result = newResult(h, sh, g)
+		g.result.family = sh.joinFamilyLocked(g)
 	}
-	g.result = newResult(h, sh, g)
-	g.result.family = sh.joinFamilyLocked(g)
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
-		sh.watched[k] = append(sh.watched[k], g.result)
+		if sh.feeds[k] == nil {
+			sh.feeds[k] = &feed{}
+		}
+		sh.feeds[k].add(g, t)
+		if g.result != nil && g.query.WokenBy(t) != nil {
+			g.result.byValue = true
+		}
 	}
 }
 
-// unwatch releases the materialized result of a deleted query group, if it has
-// one. The caller holds sh.mu.
+// unwatch undoes watch for a deleted query group. The caller holds sh.mu.
 func (sh *shard) unwatch(g *queryGroup) {
+	for _, t := range g.query.Follows() {
+		k := feedKey{t.ID, g.key.feed.user}
+		f := sh.feeds[k]
+		if f.remove(g, t); f.groups == 0 {
+			delete(sh.feeds, k)
+		}
+	}
 	if g.result == nil {
 		return
 	}
@@ -37,38 +47,6 @@ func (sh *shard) unwatch(g *queryGroup) {
 	if g.result.pauseTimer != nil {
 		g.result.pauseTimer.Stop()
 	}
-	isGroupResult := func(r *materializedResult) bool { return r == g.result }
-	for _, t := range g.query.Follows() {
-		k := feedKey{t.ID, g.key.feed.user}
-		left := slices.DeleteFunc(sh.watched[k], isGroupResult)
-		if sh.watched[k] = left; len(left) == 0 {
-			delete(sh.watched, k)
-		}
-	}
-}
-
-// markOutdated marks the materialized results that depend on the changed tables
-// as outdated, and appends the subscriptions to notify to wake.
-func (sh *shard) markOutdated(
-	applied clock.Seq, changes []Change, wake []*Subscription,
-) []*Subscription {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	if len(sh.watched) == 0 {
-		return wake
-	}
-	for i := range changes {
-		c := &changes[i]
-		if i > 0 && c.Table == changes[i-1].Table && c.User == changes[i-1].User {
-			continue
-		}
-		for _, r := range sh.watched[feedKey{c.Table, c.User}] {
-			if r.touchLocked(applied); !r.paused {
-				wake = r.markSubscribersLocked(wake)
-			}
-		}
-	}
-	return wake
 }
 
 // query returns the subscription's query, or nil while Subscribe is still adding it.

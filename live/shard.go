@@ -18,8 +18,6 @@ type shard struct {
 	mu     sync.Mutex
 	feeds  map[feedKey]*feed
 	groups map[groupKey]*queryGroup // all queries of the shard; most tables have only one per owner
-	// watched lists the materialized results that depend on each owner's rows of each table.
-	watched map[feedKey][]*materializedResult
 	// families let the results of queries that differ only in range bounds share their updates.
 	families map[groupKey]*family
 	// published is the highest applied seq passed to Publish. A subscription that
@@ -40,10 +38,12 @@ type feedKey struct {
 	user  ident.UserID
 }
 
-// feed holds the query groups that subscribe to one owner's rows of one table.
+// feed holds the query groups that follow one owner's rows of one table.
 type feed struct {
+	results map[*materializedResult]struct{} // results that every change makes outdated
+
 	groups  int                      // number of distinct queries
-	scanned []*queryGroup            // queries that evaluate every change
+	scanned []*queryGroup            // plain queries that evaluate every change
 	byValue map[indexKey]*valueIndex // queries with equality filters, by the filtered columns
 	job     *feedJob                 // collects the changes of one Publish; nil outside collectJobs
 }
@@ -97,7 +97,7 @@ func (g *queryGroup) swap(i, j int) {
 func newShard(id ident.ShardID) *shard {
 	return &shard{
 		id: id, feeds: make(map[feedKey]*feed), groups: make(map[groupKey]*queryGroup),
-		watched: make(map[feedKey][]*materializedResult), families: make(map[groupKey]*family),
+		families: make(map[groupKey]*family),
 	}
 }
 
@@ -112,19 +112,12 @@ func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 		}
 		return
 	}
-	fk := feedKey{q.Table.ID, u}
-	f := sh.feeds[fk]
-	if f == nil {
-		f = &feed{}
-		sh.feeds[fk] = f
-	}
-	gk := groupKey{fk, q.Text, q.Table.Version, q.Whole}
+	gk := groupKey{feedKey{q.Table.ID, u}, q.Text, q.Table.Version, q.Whole}
 	g := sh.groups[gk]
 	if g == nil {
 		g = &queryGroup{key: gk, query: q, backlog: newBacklog(s.hub.total)}
 		g.collectWarnings()
 		sh.groups[gk] = g
-		f.add(g)
 		sh.watch(s.hub, g)
 	}
 	if s.resultSub != nil {
@@ -156,12 +149,7 @@ func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 		}
 		return heir
 	}
-	f := sh.feeds[g.key.feed]
-	f.remove(g)
 	delete(sh.groups, g.key)
 	sh.unwatch(g)
-	if f.groups == 0 {
-		delete(sh.feeds, g.key.feed)
-	}
 	return nil
 }

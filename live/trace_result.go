@@ -148,7 +148,7 @@ func (t *tracer) traceResultChange(step *Step, next clock.Seq) error {
 			return err
 		}
 		switch matches, affects := relevance(plan, t.query.Table, &t.im); {
-		case !matches:
+		case !matches || !wakes(t.query, t.query.Table, &t.im):
 			step.Outcome = Filtered
 			return nil
 		case !affects:

@@ -13,7 +13,7 @@ import (
 
 // valueIndex indexes the queries that filter the same columns by equality, such as "room = $1", by
 // the values that they select. A change then costs one lookup for its old row and one for its new
-// row, however many queries there are.
+// row, however many queries there are. It serves both plain queries and materialized results.
 type valueIndex struct {
 	table   *ddl.Table
 	columns []predicate.Equal // the filtered columns; Equal.Value is unused here
@@ -25,61 +25,82 @@ type indexKey struct {
 	columns string
 }
 
-func indexKeyOf(q *predicate.Query) indexKey {
+func indexKeyOf(t *ddl.Table, equal []predicate.Equal) indexKey {
 	var columns []byte
-	for _, e := range q.Equal {
+	for _, e := range equal {
 		columns = append(strconv.AppendInt(columns, int64(e.Column), 10), ',')
 	}
-	return indexKey{q.Table.Version, string(columns)}
+	return indexKey{t.Version, string(columns)}
 }
 
-func valuesOf(q *predicate.Query) string {
+func valuesOf(t *ddl.Table, equal []predicate.Equal) string {
 	var key []byte
-	for _, e := range q.Equal {
-		key = q.Table.Columns[e.Column].Type.AppendKey(key, e.Value)
+	for _, e := range equal {
+		key = t.Columns[e.Column].Type.AppendKey(key, e.Value)
 	}
 	return string(key)
 }
 
-// add registers a query group: in a valueIndex if its query has equality filters,
-// and otherwise in f.scanned.
-func (f *feed) add(g *queryGroup) {
+// add registers a query group for the changes to t: under each list of values that wakes it, or
+// for all changes if there is none.
+func (f *feed) add(g *queryGroup, t *ddl.Table) {
 	f.groups++
-	if len(g.query.Equal) == 0 {
+	lists := g.query.WokenBy(t)
+	switch {
+	case lists != nil:
+		for _, equal := range lists {
+			f.addByValue(g, t, equal)
+		}
+	case g.result != nil:
+		if f.results == nil {
+			f.results = make(map[*materializedResult]struct{}, 1)
+		}
+		f.results[g.result] = struct{}{}
+	default:
 		g.scanIndex = len(f.scanned)
 		f.scanned = append(f.scanned, g)
-		return
 	}
-	k := indexKeyOf(g.query)
+}
+
+func (f *feed) addByValue(g *queryGroup, t *ddl.Table, equal []predicate.Equal) {
+	k := indexKeyOf(t, equal)
 	x := f.byValue[k]
 	if x == nil {
-		x = &valueIndex{
-			table: g.query.Table, columns: g.query.Equal, groups: make(map[string]map[*queryGroup]struct{}),
-		}
+		x = &valueIndex{table: t, columns: equal, groups: make(map[string]map[*queryGroup]struct{})}
 		if f.byValue == nil {
 			f.byValue = make(map[indexKey]*valueIndex, 1)
 		}
 		f.byValue[k] = x
 	}
-	values := valuesOf(g.query)
+	values := valuesOf(t, equal)
 	if x.groups[values] == nil {
 		x.groups[values] = make(map[*queryGroup]struct{}, 1)
 	}
 	x.groups[values][g] = struct{}{}
 }
 
-func (f *feed) remove(g *queryGroup) {
+func (f *feed) remove(g *queryGroup, t *ddl.Table) {
 	f.groups--
-	if len(g.query.Equal) == 0 {
+	lists := g.query.WokenBy(t)
+	switch {
+	case lists != nil:
+		for _, equal := range lists {
+			f.removeByValue(g, t, equal)
+		}
+	case g.result != nil:
+		delete(f.results, g.result)
+	default:
 		f.removeScanned(g)
-		return
 	}
-	k := indexKeyOf(g.query)
+}
+
+func (f *feed) removeByValue(g *queryGroup, t *ddl.Table, equal []predicate.Equal) {
+	k := indexKeyOf(t, equal)
 	x := f.byValue[k]
 	if x == nil {
 		return
 	}
-	values := valuesOf(g.query)
+	values := valuesOf(t, equal)
 	delete(x.groups[values], g)
 	if len(x.groups[values]) == 0 {
 		delete(x.groups, values)
@@ -98,7 +119,7 @@ func (f *feed) removeScanned(g *queryGroup) {
 }
 
 // lookup holds the keys of one change's old and new row in one valueIndex. If the rows
-// could not be decoded, all is set, and every group in the index is a candidate.
+// are missing or could not be decoded, all is set, and every group in the index is a candidate.
 type lookup struct {
 	index  *valueIndex
 	change int // index in feedJob.changes
@@ -129,7 +150,7 @@ func (j *feedJob) computeLookups(im *images) {
 // would exceed the budget.
 func (x *valueIndex) lookup(im *images, budget *workBudget) (l lookup, ok bool) {
 	l.index = x
-	if err := im.load(x.table); err != nil {
+	if im.old == nil && im.new == nil || im.load(x.table) != nil {
 		l.all = true
 		return l, budget.spend(lookupWork)
 	}
@@ -176,9 +197,10 @@ func (x *valueIndex) values(row []value.Value) string {
 	return string(key)
 }
 
-// findLocked adds to the job the queries that its lookups find and that have live subscriptions. If
-// the work budget runs out, all queries of the affected indexes read the changes from history.
-func (j *feedJob) findLocked() {
+// findLocked adds to the job the queries that its lookups find and that have live subscriptions,
+// and marks the materialized results that they find as outdated. If the work budget runs out, all
+// queries of the affected indexes read the changes from history.
+func (j *feedJob) findLocked(outdated *outdatedResults) {
 	if len(j.lookups)+len(j.unindexed) == 0 {
 		return
 	}
@@ -195,6 +217,9 @@ func (j *feedJob) findLocked() {
 	take := func(i int, groups map[*queryGroup]struct{}) {
 		j.budget.left -= len(groups) * matchWork
 		for g := range groups {
+			if g.result != nil {
+				outdated.markLocked(g.result)
+			}
 			if g.live == 0 {
 				continue
 			}
@@ -223,7 +248,9 @@ func (j *feedJob) findLocked() {
 	for _, x := range j.unindexed {
 		for _, groups := range x.groups {
 			for g := range groups {
-				if g.live > 0 {
+				if g.result != nil {
+					outdated.markLocked(g.result)
+				} else if g.live > 0 {
 					jobOf(g).postponed = true
 				}
 			}

@@ -90,7 +90,7 @@ func (rr *resultRead) changedKeys(ctx context.Context, since clock.Seq, most int
 	changes := rr.rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	pks = make(map[string]bool)
-	for n := 1; changes.Next(); n++ {
+	for n := 1; changes.Next() && changes.Entry().Seq <= rr.historyEnd; n++ {
 		if n%checkContextEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}

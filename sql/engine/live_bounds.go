@@ -44,11 +44,15 @@ func (x *execution) planFamily(
 	if slices.Contains(numbers, -1) {
 		return
 	}
+	// The results of a family must be woken by the same changes, so such values are not bounds.
+	wokenByValue := slices.ContainsFunc(r.Incremental.Sources, func(s predicate.Source) bool {
+		return len(s.Equal) > 0
+	})
 	var bounds []liveBound
 	conditions := rowConditions(st.Result.Unordered)
 	for _, c := range conditions[:min(len(conditions), maxConditions)] {
 		bound, ok := asBound(c)
-		if !ok {
+		if !ok || wokenByValue && c.Cmp == expr.Eq {
 			continue
 		}
 		// The keys of the table's own changes must replace the condition as a filter.

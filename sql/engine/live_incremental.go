@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/sqlwarn"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/opt"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -56,6 +59,7 @@ func (x *execution) incremental(
 	if slices.ContainsFunc(st.Tables, func(t *rel.Table) bool { return t.Deleted }) {
 		return nil
 	}
+	required := opt.RequiredValues(st)
 	var total *predicate.Total
 	if partial, calls := partialTotals(st); partial != nil {
 		st, total = partial, x.total(b, st, partial, calls, l)
@@ -77,7 +81,7 @@ func (x *execution) incremental(
 		filter := x.sourceFilter(b, e.Table, e.Conditions, l)
 		l.sources = append(l.sources, filter)
 		source := predicate.Source{Table: e.Table.Def.ID, Reads: e.Reads, Route: numbers[i],
-			Match: filter.in(nil)}
+			Match: filter.in(nil), Equal: x.sourceEqual(b, e.Table, required[e.Table])}
 		source.Key = func(row []value.Value) (key []value.Value, ok bool) {
 			for _, link := range e.Links {
 				key = append(key, linkKey(link, row[link.Column]))
@@ -98,6 +102,27 @@ func (x *execution) sourceFilter(
 	}
 	p := x.newRowProgram(b, t.First())
 	return p.condition(l.add(x.Ctx, p, conditions))
+}
+
+// sourceEqual computes the constants that a table's rows must have; see opt.RequiredValues.
+func (x *execution) sourceEqual(
+	b *expr.Builder, t *rel.Table, required map[int]*expr.Expr,
+) (list []predicate.Equal) {
+	if len(required) == 0 {
+		return nil
+	}
+	p := x.newRowProgram(b, t.First())
+	for _, column := range slices.Sorted(maps.Keys(required)) {
+		// The statement reports a constant's errors and warnings itself, if it evaluates it.
+		v, computed := p.constant(x.Ctx, required[column], maxCheapConstants, new(sqlwarn.Set))
+		if !computed {
+			continue
+		}
+		if e, ok := equalTo(t.Def, column, v); ok {
+			list = append(list, e)
+		}
+	}
+	return list
 }
 
 // linkKey returns what stands for a changed row's value in the key of a route.

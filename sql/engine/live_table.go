@@ -168,17 +168,25 @@ func (x *execution) narrow(b *expr.Builder, s *singleTable, q *predicate.Query) 
 		q.Lo, q.Hi = spans[0].Lo, spans[len(spans)-1].Hi
 	}
 	for _, column := range slices.Sorted(maps.Keys(equal)) {
-		t := &def.Columns[column].Type
-		key, ok := scan.KeyValue(t, equal[column](&x.Frame))
-		v, err := value.Convert(t.Kind, key)
-		if t.Folded() { // key is the value's key under the collation
-			v, _, err = t.CutKey(value.AppendKey(nil, value.NewText(key.Str())))
-		}
-		if ok && err == nil && len(v.Str()) <= maxEqualBytes &&
-			(t.Kind == value.Text || t.Kind >= value.Int8 && t.Kind <= value.Int64) {
-			q.Equal = append(q.Equal, predicate.Equal{Column: column, Value: v})
+		if e, ok := equalTo(def, column, equal[column](&x.Frame)); ok {
+			q.Equal = append(q.Equal, e)
 		}
 	}
+}
+
+// equalTo converts the value of a constraint on a column to the form by which the hub finds
+// queries. It returns false if the column's type or the value is not suitable.
+func equalTo(def *ddl.Table, column int, constant value.Value) (predicate.Equal, bool) {
+	t := &def.Columns[column].Type
+	key, ok := scan.KeyValue(t, constant)
+	v, err := value.Convert(t.Kind, key)
+	if t.Folded() { // key is the value's key under the collation
+		v, _, err = t.CutKey(value.AppendKey(nil, value.NewText(key.Str())))
+	}
+	suitable := t.Kind == value.Text || t.Kind == value.UUID ||
+		t.Kind >= value.Int8 && t.Kind <= value.Int64 || (expr.Type{Kind: t.Kind}).IsUnsigned()
+	return predicate.Equal{Column: column, Value: v},
+		ok && err == nil && suitable && len(v.Str()) <= maxEqualBytes
 }
 
 // maxEqualBytes bounds a value in Query.Equal, which the hub encodes while it holds a lock.

@@ -59,6 +59,9 @@ type Source struct {
 	// Match reports whether a row can contribute to the result; nil accepts every row.
 	// Rows have the layout described at [Query].
 	Match func(row []value.Value) (bool, error)
+	// Equal are comparisons that a row must meet to affect the result, one for a column, by
+	// column. Unlike Match, they include those that follow from joins.
+	Equal []Equal
 	// Route is the route through which a change affects the result, or -1 if it may affect
 	// any row.
 	Route int

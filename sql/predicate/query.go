@@ -129,8 +129,31 @@ func (q *Query) Follows() []*ddl.Table {
 	return []*ddl.Table{q.Table}
 }
 
+// WokenBy returns the values by which changes to t, one of the tables that q follows, concern q.
+// A change does only if its old or new row meets all comparisons of one of the lists. It returns
+// nil if any change may.
+func (q *Query) WokenBy(t *ddl.Table) (lists [][]Equal) {
+	r := q.Rerun
+	switch {
+	case r == nil && len(q.Equal) > 0:
+		return [][]Equal{q.Equal}
+	case r == nil || r.Incremental == nil || len(r.Reads)+len(r.Members) > 0:
+		return nil // each update also picks up changes that are not in the tables' history
+	}
+	for _, s := range r.Incremental.Sources {
+		switch {
+		case s.Table != t.ID:
+		case len(s.Equal) == 0:
+			return nil
+		default:
+			lists = append(lists, s.Equal)
+		}
+	}
+	return lists
+}
+
 // Equal says that a column of a table equals a value under its collation, and is not NULL.
 type Equal struct {
 	Column int         // position in Table.Columns
-	Value  value.Value // of the column's kind, a signed integer or text
+	Value  value.Value // of the column's kind: an integer, text or a UUID
 }

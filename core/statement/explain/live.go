@@ -42,6 +42,9 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 	if p := q.Path; p != nil && (p.Index != nil || p.Branches != nil || p.Alternatives != nil) {
 		add("index", indexNames(p))
 	}
+	if q.Kind() != predicate.Rows {
+		add("woken by", liveWakes(q))
+	}
 	add("change costs", e.hub.Cost(q))
 	if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
 		add("resumes", "with a resync and a new snapshot, because it reads other users' rows")
