@@ -196,6 +196,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"room", b.room, false},
 		{"groups", b.groups, false},
 		{"own", b.own, false},
+		{"calls", b.calls, true},
 		{"users", b.users, true},
 		{"small", b.small, true},
 		{"large", b.large, true},
