@@ -64,6 +64,16 @@ func TestValues_inStatementsAboutAccountsAndJobs(t *testing.T) {
 	s.eventually(root, "SELECT error LIKE '%nonsense%' FROM system.flow_dead_letters", "true")
 }
 
+func TestValues_inTheChangeOfAGroupsPayer(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, `CREATE GROUP 'acme'; ALTER GROUP 'acme' ADD MEMBER 'alice';
+		CREATE TABLE shop.company (id INT PRIMARY KEY, payer TEXT) WITH (OWNERS = 'groups');
+		CREATE FLOW shop.f ON INSERT OF shop.company DO (ALTER GROUP EVENT.owner SET (payer = NEW.payer))`)
+	s.run(user("alice"), "INSERT INTO shop.acme.company VALUES (1, 'group')")
+	s.eventually(root, "SELECT payer FROM system.groups", "group")
+}
+
 // openLookalikes has the users rene and René, and a card of rene under MySQL's default collation.
 func openLookalikes(t *testing.T) *shop {
 	s := openShop(t, flows.Options{})

@@ -56,6 +56,9 @@ func (r *restoring) requireReleases(ctx context.Context) error {
 	if err := r.requireGrants(ctx); err != nil {
 		return err
 	}
+	if err := r.requireGroupPayers(ctx); err != nil {
+		return err
+	}
 	return r.requireDefinitions(ctx)
 }
 

@@ -89,6 +89,12 @@ func (e *Engine) indexCreators(next publisher) publisher {
 			l.Files.Invalidate(creator)
 		}
 	}
+	x.PayerChanged = func(group, creator ident.UserID) {
+		if l := e.quotas.ledgers.Load(); l != nil && l.Payers != nil {
+			l.Rows.PayerChanged(group, creator)
+			l.Files.PayerChanged(group, creator)
+		}
+	}
 	if l := e.opts.UserLimits; l.Groups == 0 && !l.ChargeGroups {
 		// The index is not followed, so it is valid only for a moment. Another node may ask anyway.
 		var calls atomic.Uint64
@@ -183,7 +189,7 @@ func (e *Engine) openQuotas() {
 
 	o.Limits, o.Payers = quota.Amount{Groups: limits.Groups}, nil
 	o.Count = func(ctx context.Context, user ident.UserID) (quota.Amount, error) {
-		groups, err := created.Groups(ctx, user)
+		groups, err := created.Created(ctx, user)
 		return quota.Amount{Groups: int64(len(groups))}, err
 	}
 	l.Groups = quota.New(o)

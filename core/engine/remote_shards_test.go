@@ -317,6 +317,9 @@ func testClusterQuotaOfARemoteGroup(t *testing.T) {
 			c.refused(fault.QuotaExceeded, insert+"(1), (2), (3))") // the creator has five rows
 			c.ok("", insert+"(1), (2))")
 			c.refused(fault.QuotaExceeded, insert+"(3))")
+			ns.must(2, root, "ALTER GROUP '"+room+"' SET (payer = 'group')")
+			c.ok("", insert+"(3), (4), (5), (6), (7))")
+			c.refused(fault.QuotaExceeded, insert+"(8))")
 			return
 		}
 	}

@@ -45,7 +45,9 @@ type Change struct {
 	// Open, if set, says whether anyone may join from now on. KeepName makes a Rename ignore Name.
 	Open     *bool `json:"open,omitempty"`
 	KeepName bool  `json:"keep_name,omitempty"`
-	// IfUnshared makes a Drop do nothing unless the group never had another member.
+	// SelfPaying, if set, is the new Group.SelfPaying of a Rename. It needs By.All.
+	SelfPaying *bool `json:"self_paying,omitempty"`
+	// IfUnshared makes a Drop do nothing if the group has had another member, or pays for itself.
 	IfUnshared bool `json:"if_unshared,omitempty"`
 	// IfAbandonedBy makes a Drop do nothing unless the group has this creator and no members.
 	IfAbandonedBy ident.UserID `json:"if_abandoned_by,omitempty"`
@@ -206,6 +208,9 @@ func (g *Groups) plan(v *store.View, c *Change) (plan, error) {
 		}
 	case group.Direct && !allowedInDirect(c):
 		return plan{}, errDirect(c.Group)
+	case c.SelfPaying != nil && !c.By.All:
+		return plan{}, fault.New(fault.PermissionDenied, "only a service or dba that does not act "+
+			"for a user may set the payer of group %s; use your back end, or a flow of a dba", c.Group)
 	case c.By.All || asks.Role == ident.Admin:
 	case c.Kind == Remove && c.Member == c.By.User: // leaves
 	default:
@@ -219,6 +224,9 @@ func (g *Groups) plan(v *store.View, c *Change) (plan, error) {
 	case Drop:
 		if c.IfUnshared && group.Sharing != neverShared {
 			return done(nil, "group %s has had other members", c.Group), nil
+		}
+		if c.IfUnshared && group.SelfPaying {
+			return done(nil, "group %s pays for itself", c.Group), nil
 		}
 		if c.IfAbandonedBy != "" && (group.CreatedBy != c.IfAbandonedBy || group.Members > 0) {
 			return done(nil, "group %s is still in use", c.Group), nil

@@ -45,6 +45,8 @@ type Group struct {
 	// Sharing records whether the group has ever had a member other than its creator. Releases
 	// before 0.4 drop it whenever they change a member, which leaves it unknown but never wrong.
 	Sharing Sharing `json:"sharing,omitempty"`
+	// SelfPaying gives the group its own quotas, even where groups are charged to their creators.
+	SelfPaying bool `json:"self_paying,omitempty"`
 }
 
 // Member is who belongs to a group. The zero value is who does not.

@@ -75,12 +75,20 @@ func (g *Groups) setOptions(v *store.View, c *Change, group *Group, seq clock.Se
 	if !c.KeepName {
 		group.Name = c.Name
 	}
+	var warning string
+	if c.SelfPaying != nil {
+		if group.SelfPaying && !*c.SelfPaying {
+			warning = "; if this puts its creator over a quota, neither can store more until " +
+				"space is freed; see SHOW USAGE FOR the creator"
+		}
+		group.SelfPaying = *c.SelfPaying
+	}
 	writes, err := g.setOpen(v, c, group)
 	if err != nil {
 		return plan{}, err
 	}
 	w, err := g.kept(catalog.KeptGroups, c.Group.Owner()).Put(about, group, seq)
-	return done(append(writes, w), "group %s changed", c.Group), err
+	return done(append(writes, w), "group %s changed%s", c.Group, warning), err
 }
 
 // setOpen applies c.Open to group, and returns the writes for the index of open groups.
@@ -157,10 +165,14 @@ func (l *Listed) Row() []value.Value {
 	case l.Open:
 		policy = "open"
 	}
+	payer := "creator"
+	if l.SelfPaying {
+		payer = "group"
+	}
 	return []value.Value{
 		result.Text(l.ID), result.TextOrNull(l.Name), result.TextOrNull(l.Role),
 		value.NewBigInt(int64(l.Group.Members)), value.NewBigInt(int64(l.Admins)),
 		result.Time(l.Created), result.Text(l.CreatedBy), result.Text(policy),
-		result.TextOrNull(l.Peer),
+		result.TextOrNull(l.Peer), result.Text(payer),
 	}
 }

@@ -110,7 +110,7 @@ func keptGroupsNote(e *erasure.Erasure) string {
 	}
 	reason := "the statement did not have WITH GROUPS"
 	if e.WithGroups {
-		reason = "it is not known that they never had another member"
+		reason = "they pay for themselves, or it is not known that they never had another member"
 	}
 	return fmt.Sprintf("; these groups of the user have no members now, and were kept because %s "+
 		"(DROP GROUP removes them): %s", reason, strings.Join(names, ", "))

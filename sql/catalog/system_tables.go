@@ -178,7 +178,8 @@ var systemTables = []*ddl.Table{
 		columnDef{"created_by", value.Text, "user who created it"},
 		columnDef{"join_policy", value.Text, "invite, open, or direct for a direct group"},
 		columnDef{"peer", value.Text,
-			"other member of the caller's direct group; NULL otherwise, or if that user has left"}),
+			"other member of the caller's direct group; NULL otherwise, or if that user has left"},
+		columnDef{"payer", value.Text, "group if it is set to pay for itself; otherwise creator"}),
 	systemTable(system.Indexes, "Indexes, including primary keys, of the tables that the caller can "+
 		"access.", 3,
 		columnDef{"namespace", value.Text, "namespace of the table"},

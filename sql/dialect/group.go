@@ -36,44 +36,68 @@ func (p *parser) createGroup() (Kind, Node, error) {
 		}
 	}
 	if p.accept(wordWith) {
-		var name *string
-		if name, n.Open, err = p.groupOptions(); err != nil {
+		set, err := p.groupOptions(CreateGroup)
+		if err != nil {
 			return 0, nil, err
 		}
-		if name != nil {
-			n.Name = *name
+		if n.Open = set.open; set.name != nil {
+			n.Name = *set.name
 		}
 	}
 	return p.complete(CreateGroup, n)
 }
 
-// groupOptions consumes (name = 's', join = 's'). An option that is not given is nil.
-func (p *parser) groupOptions() (name *string, open *bool, err error) {
+// groupSettings are the options of a group. An option that is not given is nil.
+type groupSettings struct {
+	name             *string
+	open, selfPaying *bool
+}
+
+// groupOptions consumes (name = 's', join = 's', payer = 's').
+func (p *parser) groupOptions(k Kind) (set groupSettings, err error) {
 	opts, err := p.options()
 	if err != nil {
-		return nil, nil, err
+		return set, err
 	}
 	for _, o := range opts {
 		switch {
 		case o.name == "join":
-			open = new(bool)
-			*open, err = parseJoinPolicy(o.value)
+			set.open = new(bool)
+			*set.open, err = parseJoinPolicy(o.value)
+		case o.name == "payer" && k == CreateGroup:
+			err = fault.New(fault.InvalidParameter, "CREATE GROUP does not take option PAYER; a group "+
+				"that a service or dba creates has its own quotas, and for a user's group they can run "+
+				"ALTER GROUP ... SET (payer = 'group')")
+		case o.name == "payer":
+			set.selfPaying = new(bool)
+			*set.selfPaying, err = parsePayer(o.value)
 		case o.name != "name":
 			err = fault.New(fault.InvalidParameter,
-				"unknown group option %s; the options are NAME and JOIN",
+				"unknown group option %s; the options are NAME and JOIN, and PAYER in ALTER GROUP",
 				strings.ToUpper(fault.Excerpt(o.name, maxExcerpt)))
 		case len(o.value) > maxGroupName || strings.ContainsFunc(o.value, unicode.IsControl):
 			err = fault.New(fault.InvalidParameter,
 				"a group name must be at most %d bytes long and must not contain control "+
 					"characters", maxGroupName)
 		default:
-			name = &o.value
+			set.name = &o.value
 		}
 		if err != nil {
-			return nil, nil, p.at(o.at, err)
+			return set, p.at(o.at, err)
 		}
 	}
-	return name, open, nil
+	return set, nil
+}
+
+func parsePayer(s string) (selfPaying bool, err error) {
+	switch strings.ToLower(s) {
+	case "group":
+		return true, nil
+	case "creator":
+		return false, nil
+	}
+	return false, fault.New(fault.InvalidParameter,
+		"option PAYER must be 'group' or 'creator', not %q", fault.Excerpt(s, maxExcerpt))
 }
 
 // alterGroup reads ALTER GROUP 'id' and what is to change.
@@ -93,10 +117,12 @@ func (p *parser) alterGroup() (Kind, Node, error) {
 	case p.accept("SET"):
 		n.Change = ast.SetGroup
 		at := p.i
-		if n.Name, n.Open, err = p.groupOptions(); err == nil && n.Name == nil && n.Open == nil {
+		var set groupSettings
+		if set, err = p.groupOptions(AlterGroup); err == nil && set == (groupSettings{}) {
 			err = p.at(at, fault.New(fault.InvalidSQL,
 				"ALTER GROUP ... SET requires at least one option, as in SET (name = 's')"))
 		}
+		n.Name, n.Open, n.SelfPaying = set.name, set.open, set.selfPaying
 	default:
 		err = p.failExpected("ADD MEMBER, SET MEMBER, DROP MEMBER or SET")
 	}

@@ -215,9 +215,10 @@ var kinds = [kindEnd]KindInfo{
 		Form:    "CREATE GROUP [IF NOT EXISTS] ['id'] [WITH (name = 's', join = 'invite' | 'open')]",
 		Example: "CREATE GROUP 'room-42' WITH (name = 'Holidays')"},
 	AlterGroup: {Area: areaGroup, Text: "ALTER GROUP", Class: Account,
-		Who: whoAdmins + "; any member can remove themselves",
+		Who: whoAdmins + "; any member can remove themselves; only dba and service set payer",
 		Form: "ALTER GROUP 'id' ADD MEMBER 'user' [ROLE reader | writer | admin] | " +
-			"SET MEMBER 'user' ROLE r | DROP MEMBER 'user' | SET (name = 's', join = 'invite' | 'open')",
+			"SET MEMBER 'user' ROLE r | DROP MEMBER 'user' | " +
+			"SET (name = 's', join = 'invite' | 'open', payer = 'creator' | 'group')",
 		Example: "ALTER GROUP 'room-42' ADD MEMBER 'alice' ROLE writer"},
 	DropGroup: {Area: areaGroup, Text: "DROP GROUP", Who: whoAdmins, Class: Account,
 		Form: "DROP GROUP [IF EXISTS] 'id'", Example: "DROP GROUP IF EXISTS 'room-42'"},
@@ -276,7 +277,7 @@ var kinds = [kindEnd]KindInfo{
 	EraseUser: {Area: areaOwner, Text: "ERASE USER", Class: Work, Who: whoOwn,
 		Form: "ERASE USER 'id' [WITH GROUPS]", Example: "ERASE USER 'alice'",
 		Note: "WITH GROUPS also erases the groups that the user created and that never had " +
-			"another member."},
+			"another member, unless they pay for themselves."},
 
 	BackupDatabase: {Area: areaBackup, Text: "BACKUP DATABASE", Class: Work, Who: whoDBA,
 		Form: "BACKUP DATABASE" + backupTo, Example: "BACKUP DATABASE TO STORAGE 'archive'"},

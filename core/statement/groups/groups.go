@@ -198,7 +198,8 @@ func (g *groups) alter(ctx context.Context, c *statement.Call, n *ast.AlterGroup
 	if n.Name != nil {
 		change.Name = *n.Name
 	}
-	change.Open, change.KeepName = n.Open, n.Open != nil && n.Name == nil
+	change.Open, change.SelfPaying = n.Open, n.SelfPaying
+	change.KeepName = n.Change == ast.SetGroup && n.Name == nil
 	if err := g.checkJoinOptions(&change); err != nil {
 		return "", err
 	}

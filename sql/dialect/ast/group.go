@@ -32,6 +32,8 @@ type AlterGroup struct {
 	Role   ident.MemberRole // new role, for AddMember and SetMember
 	Name   *string          // new name, for SetGroup; nil keeps it
 	Open   *bool            // whether anyone may join, for SetGroup; nil keeps it
+	// SelfPaying is true for payer = 'group' and false for 'creator', for SetGroup; nil keeps it.
+	SelfPaying *bool
 }
 
 // Object returns the id of the group.

@@ -48,6 +48,8 @@ func (l *tokenList) syntaxOf06() string {
 			return "COPY FILE"
 		case l.functionOf06(i) != "":
 			return "the function " + l.functionOf06(i)
+		case l.setsGroupPayer(i):
+			return "the group option payer"
 		case l.isDefaultNullOrder(i):
 			return "NULLS " + l.word(i+1)
 		case l.is(i, "AS") && len(calls) > 0 && calls[len(calls)-1] == "CAST" && !isMySQLType,
@@ -63,6 +65,20 @@ func (l *tokenList) syntaxOf06() string {
 func (l *tokenList) startsCopyFile(i int) bool {
 	return l.startsWith(i, "COPY", "FILE") && (l.is(i+3, "IN") && l.is(i+5, "FROM") ||
 		l.kind(i+2) == dialect.Identifier && l.kind(i+3) == dialect.Dot)
+}
+
+// setsGroupPayer reports whether an ALTER GROUP with the option payer starts at token i.
+func (l *tokenList) setsGroupPayer(i int) bool {
+	if !l.startsWith(i, "ALTER", "GROUP") {
+		return false
+	}
+	const maxTokens = 64 // more than the statement can have
+	for end := i + maxTokens; i < end && l.kind(i) != dialect.Semicolon && l.nesting(i) >= 0; i++ {
+		if strings.EqualFold(strings.Trim(l.text(i), "`\""), "payer") && l.text(i+1) == "=" {
+			return true
+		}
+	}
+	return false
 }
 
 // borrowedForm rewrites the form that starts at token i, if there is one.

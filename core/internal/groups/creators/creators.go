@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -30,19 +31,28 @@ type Parts struct {
 // Creators implements quota.Payers. It is safe for concurrent use.
 type Creators struct {
 	Parts
-	created *remote.Func[ident.UserID, ident.UserID]
+	charged, created *groupsFunc
 }
+
+// groupsFunc lists some of a user's groups, as owners.
+type groupsFunc = remote.Func[ident.UserID, ident.UserID]
 
 // New returns Creators, which other nodes can ask too.
 func New(p Parts) *Creators {
 	c := &Creators{Parts: p}
-	c.created = remote.New(p.Nodes, "created groups", c.createdHere)
+	c.charged = c.newGroupsFunc("created groups", false)
+	c.created = c.newGroupsFunc("created groups of any payer", true)
 	return c
 }
 
-// Payer returns the user who created a group. It returns the owner itself for a user, and for a
-// group that no current account with the role user has created.
+// Payer returns the user who created a group. It returns the owner itself for a user, for a group
+// that pays for itself, and for one that no current account with the role user has created.
 func (c *Creators) Payer(owner ident.UserID) (ident.UserID, error) {
+	return c.creator(owner, false)
+}
+
+// creator is Payer. With anyPayer, it also returns the creator of a group that pays for itself.
+func (c *Creators) creator(owner ident.UserID, anyPayer bool) (ident.UserID, error) {
 	id, ok := owner.Group()
 	if !ok {
 		return owner, nil
@@ -50,7 +60,7 @@ func (c *Creators) Payer(owner ident.UserID) (ident.UserID, error) {
 	v := c.DB.View()
 	defer v.Release()
 	g, err := group.Reader{DB: c.DB}.Find(v, id)
-	if g == nil || err != nil {
+	if g == nil || err != nil || g.SelfPaying && !anyPayer {
 		return owner, err
 	}
 	if charged, err := c.chargesCreator(g); !charged || err != nil {
@@ -72,12 +82,27 @@ func (c *Creators) chargesCreator(g *group.Group) (bool, error) {
 
 // Groups returns the groups for which Payer returns the user, as owners.
 func (c *Creators) Groups(ctx context.Context, user ident.UserID) ([]ident.UserID, error) {
+	return c.list(ctx, c.charged, user)
+}
+
+// Created returns the groups that count towards a user's limit on groups: those of Groups, and
+// those that pay for themselves.
+func (c *Creators) Created(ctx context.Context, user ident.UserID) ([]ident.UserID, error) {
+	if !upgrade.Release06.IsStored(c.DB) { // no group pays for itself yet
+		return c.Groups(ctx, user)
+	}
+	return c.list(ctx, c.created, user)
+}
+
+func (c *Creators) list(ctx context.Context, f *groupsFunc, user ident.UserID) (
+	[]ident.UserID, error,
+) {
 	if _, ok := user.Group(); ok {
 		return nil, nil
 	}
 	layout := c.DB.Layout()
 	var all []ident.UserID
-	err := c.created.Each(ctx, layout.Users(), user, func(_ ident.ShardID, g ident.UserID) error {
+	err := f.Each(ctx, layout.Users(), user, func(_ ident.ShardID, g ident.UserID) error {
 		all = append(all, g)
 		return nil
 	})
@@ -88,8 +113,16 @@ func (c *Creators) Groups(ctx context.Context, user ident.UserID) ([]ident.UserI
 	return slices.Compact(all), err // a shard may answer twice
 }
 
-func (c *Creators) createdHere(
-	ctx context.Context, s ident.ShardID, user ident.UserID, emit func(ident.UserID) error,
+func (c *Creators) newGroupsFunc(name string, anyPayer bool) *groupsFunc {
+	return remote.New(c.Nodes, name, func(
+		ctx context.Context, s ident.ShardID, user ident.UserID, emit func(ident.UserID) error,
+	) error {
+		return c.createdHere(ctx, s, user, anyPayer, emit)
+	})
+}
+
+func (c *Creators) createdHere(ctx context.Context, s ident.ShardID, user ident.UserID,
+	anyPayer bool, emit func(ident.UserID) error,
 ) error {
 	groups, err := c.Index.lookup(s, user, func(add func(*group.Group)) error {
 		return c.scan(ctx, s, add)
@@ -98,8 +131,8 @@ func (c *Creators) createdHere(
 		return err
 	}
 	for _, g := range groups {
-		payer, err := c.Payer(g.Owner())
-		if err == nil && payer == user {
+		creator, err := c.creator(g.Owner(), anyPayer)
+		if err == nil && creator == user {
 			err = emit(g.Owner())
 		}
 		if err != nil {

@@ -27,6 +27,8 @@ type Index struct {
 	// Dropped is called with the creator of a group that was dropped, or is no longer theirs. It must
 	// not block.
 	Dropped func(creator ident.UserID)
+	// PayerChanged is called when a group begins or ceases to pay for itself. It must not block.
+	PayerChanged func(group, creator ident.UserID)
 
 	epoch atomic.Uint64 // see Invalidate
 
@@ -91,9 +93,14 @@ func (x *Index) Publish(s ident.ShardID, changes []live.Change) {
 			x.Dropped(g.CreatedBy)
 		}
 		var old group.Group
-		if g.CreatedBy == "" && c.Old != nil && catalog.KeptGroups.Decode(*c.Old, &old) == nil &&
-			old.CreatedBy != "" {
+		if c.Old == nil || catalog.KeptGroups.Decode(*c.Old, &old) != nil {
+			continue
+		}
+		if g.CreatedBy == "" && old.CreatedBy != "" {
 			x.Dropped(old.CreatedBy)
+		}
+		if g.SelfPaying != old.SelfPaying {
+			x.PayerChanged(c.User, g.CreatedBy)
 		}
 	}
 }

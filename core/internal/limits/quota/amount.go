@@ -64,7 +64,7 @@ func exceeded(limits, used, more Amount) (excess, bool) {
 
 // groupsHint follows a refusal that the payer's groups may have caused.
 const groupsHint = "SHOW USAGE lists them for the creator, and their admins or a dba can delete " +
-	"their data or drop them"
+	"their data or drop them; a dba can also run ALTER GROUP ... SET (payer = 'group')"
 
 // creatorRefusal is refusal for a group's member. It leaves out the creator's usage, which is
 // private.

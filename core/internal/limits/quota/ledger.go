@@ -95,6 +95,8 @@ type Ledger struct {
 	opts     Options
 	accounts *lru.Cache[ident.UserID, *account]
 	epoch    atomic.Uint64 // see InvalidateAll
+	// payerChanges counts the calls of PayerChanged.
+	payerChanges atomic.Uint64
 }
 
 // New returns a Ledger, or nil if no limit is set.
@@ -118,6 +120,9 @@ type account struct {
 
 	counted  Amount // the last count
 	observed Amount // the most that the writes of all nodes have added since it began
+
+	// The last count is of other groups than the payer now has while these two differ.
+	payerChanges, countedPayerChanges int
 
 	counts    int // completed so far
 	countedAt time.Time
@@ -184,11 +189,23 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 	if l == nil || change == (Amount{}) {
 		return Reservation{}, nil
 	}
+	payerChanges := l.payerChanges.Load()
 	payer, err := l.Payer(owner)
+	if err != nil {
+		return Reservation{}, err
+	}
+	r, err := l.reserveFromPayer(ctx, owner, payer, change)
+	if err == nil {
+		r.chosen = chosenPayer{l, owner, payer, payerChanges}
+	}
+	return r, err
+}
+
+func (l *Ledger) reserveFromPayer(ctx context.Context, owner, payer ident.UserID, change Amount) (
+	Reservation, error,
+) {
 	_, isGroup := owner.Group()
 	switch {
-	case err != nil:
-		return Reservation{}, err
 	case payer == owner && l.opts.Payers != nil && !isGroup:
 		return l.reserve(ctx, payer, l.opts.Limits, change, excess.payerRefusal)
 	case payer == owner:
@@ -242,7 +259,7 @@ func (l *Ledger) reserve(ctx context.Context, payer ident.UserID, limits, change
 func (a *account) needsCount(now time.Time, o *Options, over bool, version uint64) bool {
 	age := now.Sub(a.countedAt)
 	switch {
-	case a.counts == 0:
+	case a.counts == 0 || a.payerChanges != a.countedPayerChanges:
 		return true
 	case over:
 		return a.running != nil || a.inflated || version != a.version ||
@@ -282,7 +299,7 @@ func (l *Ledger) countAndUnlock(ctx context.Context, payer ident.UserID, a *acco
 	}
 	c := &count{done: make(chan struct{})}
 	a.running, a.inflated = c, false
-	observed := a.observed
+	observed, payerChanges := a.observed, a.payerChanges
 	a.mu.Unlock()
 
 	var used Amount
@@ -293,7 +310,7 @@ func (l *Ledger) countAndUnlock(ctx context.Context, payer ident.UserID, a *acco
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if counted {
-			a.used, a.version = used.Plus(c.grown), version
+			a.used, a.version, a.countedPayerChanges = used.Plus(c.grown), version, payerChanges
 			a.counted, a.observed = used, a.observed.Plus(observed.negated())
 			a.counts, a.countedAt, a.took = a.counts+1, now, time.Since(began)
 		} else {

@@ -8,6 +8,7 @@ type Reservation struct {
 	change  Amount
 	counts  int          // of the account when the room was reserved
 	next    *Reservation // for the same write in another account, or nil
+	chosen  chosenPayer
 }
 
 // Commit records that the write was applied.
@@ -35,6 +36,9 @@ func (r Reservation) Settle(err error) {
 func (r Reservation) settle(applied, inflated bool) {
 	if r.next != nil {
 		r.next.settle(applied, inflated)
+	}
+	if applied {
+		defer r.chosen.recountIfChanged()
 	}
 	var change Amount
 	if inflated {

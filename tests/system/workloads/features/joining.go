@@ -1,6 +1,7 @@
 package features
 
-// joining checks that invitations, open and direct groups, blocks and removals survive a fault.
+// joining checks that invitations, open and direct groups, blocks, removals and a group's payer
+// survive a fault.
 func joining(root *actor) script {
 	ana, ben, eve := root.newUser("ana"), root.newUser("ben"), root.newUser("eve")
 	root.exec("CREATE TABLE @.messages (id INT PRIMARY KEY)")
@@ -14,17 +15,30 @@ func joining(root *actor) script {
 	}
 	const read, write = "SELECT id FROM @.messages", "REPLACE INTO @.messages VALUES (2)"
 	const join = "JOIN GROUP BY INVITE '%s'"
+	const setPayer = "ALTER GROUP '@_room' SET (payer = '%s')"
+	const readPayer = "SELECT payer FROM system.groups WHERE id = '@_room'"
+	var paysForItself bool
 	var link, personal string
 	return script{
 		before: func() {
 			link, personal = invite("uses = 1"), invite("user = '@_eve'")
 			ana.exec("BLOCK USER '@_eve'")
+			if paysForItself = root.env.Upgraded(); paysForItself {
+				root.exec(setPayer, "group")
+			}
 		},
 		during: func() {
 			eve.inGroup(direct).refuses("PERMISSION_DENIED", write)
 			ben.inGroup("@_room").refuses("GROUP_NOT_FOUND", read)
 		},
 		after: func() {
+			if paysForItself {
+				ana.refuses("PERMISSION_DENIED", setPayer, "creator")
+				root.shows("group", readPayer)
+				root.exec(setPayer, "creator")
+				root.shows("creator", readPayer)
+			}
+
 			ben.once(join, link)
 			ben.inGroup("@_room").expect(1, read)
 			ben.shows("@_room", "SHOW GROUPS")

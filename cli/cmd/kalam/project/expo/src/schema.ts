@@ -391,6 +391,8 @@ export interface Database<_Int64 = string> {
     join_policy: ColumnType<string | null, { "is read-only": never }, never>;
     /** TEXT: other member of the caller's direct group; NULL otherwise, or if that user has left */
     peer: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT: group if it is set to pay for itself; otherwise creator */
+    payer: ColumnType<string | null, { "is read-only": never }, never>;
   };
 }
 
