@@ -121,8 +121,8 @@ func (s *Subscription) continueFromKnown(k *Known, q *predicate.Query) bool {
 		return false
 	}
 	s.known = *k
-	// Known doesn't record the versions of SQL views, so assume they changed.
-	changed := k.Version != q.Table.DefinitionVersion() || q.Views != nil
+	// Known doesn't record the versions of SQL views and procedures, so assume they changed.
+	changed := k.Version != q.Table.DefinitionVersion() || q.Views != nil || s.call != nil
 	if changed {
 		s.out = []Message{schemaOf(q)}
 	}

@@ -26,6 +26,7 @@ type Hub struct {
 	reading   *fair.Slots // limits concurrent reads of snapshots and history
 	largeRows *fair.Slots // limits concurrent reads of very large rows, to bound memory
 	scheduler *fair.Scheduler
+	calls     callIndex
 
 	mu struct {
 		sync.RWMutex
@@ -158,6 +159,9 @@ func (h *Hub) register(s *Subscription, id ident.ShardID) error {
 	}
 	s.shard = h.mu.shards[id]
 	h.mu.subs[s.id] = s
+	if s.call != nil {
+		h.calls.add(s)
+	}
 	if s.part {
 		h.mu.parts++
 	} else {
@@ -201,6 +205,9 @@ func (h *Hub) unregister(s *Subscription) {
 		return
 	}
 	delete(h.mu.subs, s.id)
+	if s.call != nil {
+		h.calls.remove(s)
+	}
 	if s.part {
 		h.mu.parts--
 		return
@@ -325,6 +332,10 @@ func (h *Hub) EndUser(u ident.UserID, why EndReason, may func(other ident.UserID
 	return h.end(func(s *Subscription) bool {
 		if s.reader && s.user == u {
 			s.Settle()
+			return false
+		}
+		if s.call != nil && s.user == u && s.owner != u && s.member != u {
+			s.recheckCall()
 			return false
 		}
 		return s.owner == u || (s.user == u || s.member == u) && !may(s.owner)

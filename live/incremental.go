@@ -281,7 +281,7 @@ func (m *incremental) run(
 	switch {
 	case err != nil:
 		return err
-	case !sameColumns(columns, m.query.Columns):
+	case !sameColumns(columns, m.query):
 		return errSchemaChanged
 	case malformed:
 		return fault.New(fault.Internal, "the rows of a live query lack their hidden columns")

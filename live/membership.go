@@ -1,6 +1,8 @@
 package live
 
 import (
+	"errors"
+
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -68,7 +70,8 @@ func (h *Hub) subscriptionsOfMember(
 			continue
 		}
 		for _, s := range g.subs {
-			if member == "" || s.member == member {
+			// A live call has its definer's rights, and checks the caller's membership itself.
+			if s.call == nil && (member == "" || s.member == member) {
 				subs = append(subs, s)
 			}
 		}
@@ -83,9 +86,12 @@ func (s *Subscription) Settle() bool {
 		return true
 	}
 	err := s.may()
+	var gone *GoneError
 	switch code := fault.CodeOf(err); {
 	case err == nil:
 		return true
+	case errors.As(err, &gone):
+		s.finish(gone.Reason, nil)
 	case code == fault.GroupNotFound, code == fault.PermissionDenied:
 		s.finish(Revoked, err)
 	default:
@@ -104,7 +110,7 @@ func (s *Subscription) sharesGroupResult() bool {
 // read nothing newer than the published commits. EndMember and RecheckMember have
 // been called for those commits, so the access check in Settle can be skipped.
 func (s *Subscription) withinPublished() bool {
-	if !s.sharesGroupResult() {
+	if !s.sharesGroupResult() || s.call != nil {
 		return false
 	}
 	s.shard.mu.Lock()

@@ -261,6 +261,8 @@ type Spec struct {
 	// RunOverlaid runs the query with some stored rows replaced by past versions, to rebuild the
 	// result at a cursor. If it is nil, a re-evaluated query resumes only if nothing has changed.
 	RunOverlaid overlaidRun
+	// Call, if not nil, makes this a subscription to a procedure's result. The engine sets it.
+	Call liveCall
 	// Meter, if not nil, measures the reads that Poll makes. The engine sets it.
 	Meter cost.Meter
 }

@@ -46,6 +46,7 @@ func newGroupJob(g *queryGroup) *groupJob {
 // The changes must all belong to shard and be in seq order. Calls for the same shard
 // must not overlap, and must be made in commit order.
 func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) {
+	h.calls.publish(changes)
 	sh := h.shard(shard)
 	if sh == nil {
 		return

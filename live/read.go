@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/internal/privacy/sqlwarn"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -151,6 +152,8 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 		// This subscription reads one group for a query over all groups, and has hit a limit. With
 		// SUBSCRIPTION_LIMIT, that query omits the group instead of failing.
 		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
+	case s.call != nil:
+		s.finish(Failed, privacy.ConcealValues(fault.From(err), "the procedure's tables"))
 	default:
 		s.finish(Failed, fault.From(err))
 	}

@@ -37,7 +37,7 @@ func (m *rerun) maintain(
 	switch {
 	case err != nil:
 		return nil, false, rr.hub.rerunError(ctx, limited, err)
-	case !sameColumns(columns, rr.query.Columns):
+	case !sameColumns(columns, rr.query):
 		return nil, false, errSchemaChanged
 	}
 	m.entries = run.now
@@ -87,7 +87,11 @@ func resultTooLarge(opts *Options) error {
 
 // sameColumns reports whether a run returned the columns that were announced to
 // the subscribers, in which duplicate names are made unique.
-func sameColumns(run, announced []result.Column) bool {
+func sameColumns(run []result.Column, q *predicate.Query) bool {
+	announced := q.Columns
+	if q.Sharing.Call { // a procedure renames the columns that select its parameters
+		return slices.EqualFunc(run, announced, func(a, b result.Column) bool { return a.Kind == b.Kind })
+	}
 	if equalColumns(run, announced) {
 		return true
 	}

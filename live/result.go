@@ -109,7 +109,8 @@ type materializedResult struct {
 	lastDiff   []*Event  // cached events from prev to cur; nil until needed
 	sweep      uint64    // counts the calls of retainedSize, which marks entries with it
 
-	hasAppends bool // text was appended to one of the tables; guarded by updateLock
+	hasAppends bool   // text was appended to one of the tables; guarded by updateLock
+	callState  string // what liveCall.BeginUpdate last returned; guarded by updateLock
 
 	// members has the group members whose rows changed since the last update, for a query over
 	// ns.@members.t. shard.mu guards it, and updateLock guards the next two fields.
@@ -130,6 +131,7 @@ func newResult(h *Hub, sh *shard, g *queryGroup) *materializedResult {
 	r := &materializedResult{hub: h, shard: sh, group: g, query: g.query, size: unlimited,
 		updateLock: make(chan struct{}, 1), diff: newDiffer(g.query)}
 	r.maintainer = r.newMaintainer()
+	r.hasAppends = g.query.Sharing.Call // history would tell a live call about hidden rows
 	if w := g.query.Window; w != nil {
 		r.skip, r.size = w.Offset, w.Limit
 	} else if m, ok := r.maintainer.(*incremental); ok {
@@ -175,7 +177,7 @@ func (r *materializedResult) deltaFor(
 ) (resultDelta, error) {
 	// A new subscriber to a result that a group shares forces an update. An older version could
 	// show rows that were deleted before the member joined.
-	first := base == nil && s.sharesGroupResult()
+	first := s.recheck.Swap(false) || base == nil && s.sharesGroupResult()
 	most = r.entriesFor(most)
 	outdated := func() bool { return most > r.maxEntries || first || !r.canSkipUpdate() }
 	slot, err := r.lockForUpdate(ctx, s, outdated)
@@ -281,6 +283,9 @@ func (r *materializedResult) update(
 		return err
 	}
 	defer rr.close()
+	if err := r.beginCallUpdate(ctx, s, rr.view); err != nil {
+		return err
+	}
 	if m, ok := r.maintainer.(*incremental); ok {
 		m.plan = planWithExpressions(r.rerun.Incremental, rr.work.bound)
 	}

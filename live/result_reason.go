@@ -33,7 +33,8 @@ func (r *materializedResult) reasons(ctx context.Context, moves []move, before c
 	[]MatchReason, error,
 ) {
 	reasons := make([]MatchReason, len(moves))
-	if !slices.ContainsFunc(moves, func(m move) bool { return m.old == nil || m.now == nil }) {
+	if r.query.Sharing.Call ||
+		!slices.ContainsFunc(moves, func(m move) bool { return m.old == nil || m.now == nil }) {
 		return reasons, nil
 	}
 	rr, err := r.open()

@@ -66,6 +66,7 @@ func (rs *resultSubscriber) fillOutput(ctx context.Context, s *Subscription) err
 	defer s.hub.reads.Done()
 	err := s.withLargeRows(ctx, func() error { return rs.work(ctx, s, current) })
 	if err != nil && ctx.Err() != nil {
+		s.recheck.Store(s.call != nil) // the interrupted update may have cleared it
 		rs.setState(s, current, 0, true)
 	}
 	return s.handleReadResult(ctx, err)
@@ -88,6 +89,11 @@ func (rs *resultSubscriber) emitChanges(ctx context.Context, s *Subscription) er
 	d, err := rs.result.deltaFor(ctx, s, rs.version, size, addSaturating(size, older))
 	if err != nil {
 		return err
+	}
+	if s.needsSnapshot(d) {
+		s.out, rs.version = append(s.out, Resync{Reason: StateNotKept}), nil
+		rs.setState(s, loading, 0, false)
+		return nil
 	}
 	if len(d.events) > 0 {
 		rs.nameBytes = 0
@@ -172,7 +178,7 @@ func (rs *resultSubscriber) setState(s *Subscription, next state, pos clock.Seq,
 	}
 	s.state = next
 	r := rs.result
-	if next == liveResult && (again || !r.paused && r.touched > rs.pos) {
+	if next == liveResult && (again || s.recheck.Load() || !r.paused && r.touched > rs.pos) {
 		rs.outdated = true
 	}
 }
@@ -344,6 +350,10 @@ func windowOffset(q *predicate.Query) (offset int, windowed bool) {
 func (s *Subscription) LoadOlder(count int) error {
 	if s.via != nil {
 		return s.via.LoadOlder(count)
+	}
+	if s.call != nil {
+		return fault.New(fault.LiveUnsupportedQuery, "load_older is not supported for a CALL; "+
+			"give the procedure a parameter for the first or last row, and call it again")
 	}
 	rs := s.resultSub
 	offset, windowed := 0, false

@@ -35,14 +35,14 @@ var stateNames = [...]string{"resuming", "loading", "waiting", "replaying", "liv
 // Info describes a subscription, for system tables.
 type Info struct {
 	ID          ident.LiveID
-	Peer        string       // the subscriber's address
-	Owner       ident.UserID // the user who subscribed
-	User        ident.UserID // the owner of the rows
-	Table       ident.TableID
-	Query       string    // the query's original text
-	State       string    // resuming, loading, waiting, replaying, live or ended
-	Cursor      clock.Seq // cursor to resume from; 0 if there is none yet
-	Queued      int       // number of queued events
+	Peer        string        // the subscriber's address
+	Owner       ident.UserID  // the user who subscribed
+	User        ident.UserID  // the owner of the rows; "" for a CALL
+	Table       ident.TableID // 0 for a CALL
+	Query       string        // the query's original text
+	State       string        // resuming, loading, waiting, replaying, live or ended
+	Cursor      clock.Seq     // cursor to resume from; 0 if there is none yet
+	Queued      int           // number of queued events
 	QueuedBytes int
 	Delivered   uint64 // number of events delivered
 	Conflated   uint64 // number of changes skipped in favour of a later change to the same row
@@ -85,6 +85,9 @@ type Subscription struct {
 	reader    bool                          // may read the current rows, but not history
 	meter     cost.Meter                    // measures the cost of reads; may be nil
 
+	call    liveCall    // nil unless this is a live call
+	recheck atomic.Bool // a live call's rights or owner may have changed since its last update
+
 	// Only the goroutine that has set polling may use these fields.
 	polling      atomic.Bool
 	silentResume bool              // resume without sending an empty Ready batch
@@ -121,7 +124,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		sql: spec.SQL, table: spec.Query.Table.ID, opts: spec.Options, budget: spec.Budget,
 		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1, payer: spec.Payer,
 		state: loading, snap: newSnapshot(spec.Options.LastRows), mayResume: spec.MayResume,
-		reader: spec.Reader, meter: spec.Meter, onWarning: spec.OnWarning,
+		reader: spec.Reader, meter: spec.Meter, onWarning: spec.OnWarning, call: spec.Call,
 	}
 	if spec.Options.From != nil {
 		s.state = resuming
@@ -133,16 +136,19 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		s.resultSub.ownRerun = spec.Query.Rerun
 	}
 	s.visible = newVisibleSet(s, spec.Query)
-	if spec.After != nil && s.continueAfter(spec.After, spec.Query) ||
-		spec.Known != nil && s.continueFromKnown(spec.Known, spec.Query) {
-		return s
+	continues := spec.After != nil && s.continueAfter(spec.After, spec.Query) ||
+		spec.Known != nil && s.continueFromKnown(spec.Known, spec.Query)
+	if !continues {
+		s.out = []Message{Ack{
+			Columns: spec.Query.Columns, Key: spec.Query.Key,
+			SchemaVersion: spec.Query.Table.DefinitionVersion(),
+			BatchSize:     spec.Options.BatchSize, Warnings: warnings(spec.Query),
+		}}
 	}
-	s.out = []Message{Ack{
-		Columns: spec.Query.Columns, Key: spec.Query.Key,
-		SchemaVersion: spec.Query.Table.DefinitionVersion(),
-		BatchSize:     spec.Options.BatchSize, Warnings: warnings(spec.Query),
-	}}
-	if predatesViews(spec.Options.From, spec.Query) {
+	switch {
+	case s.call != nil && s.state == resuming:
+		s.startWithResync(StateNotKept)
+	case !continues && predatesViews(spec.Options.From, spec.Query):
 		s.startWithResync(RowsChanged)
 	}
 	return s
@@ -199,6 +205,9 @@ func (s *Subscription) Info() Info {
 		ID: s.id, Peer: s.peer, Owner: s.owner, User: s.user, Table: s.table, State: stateNames[s.state],
 		Cursor: s.known.Cursor, Delivered: s.delivered, Conflated: s.conflated,
 		Policy: s.opts.Policy, Created: s.created, Query: s.sql,
+	}
+	if s.call != nil { // the subscriber may not know whose rows of which table it reads
+		i.User, i.Table = "", 0
 	}
 	since := clock.Seq(0)
 	switch s.state {

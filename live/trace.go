@@ -100,6 +100,10 @@ func (h *Hub) Trace(ctx context.Context, id ident.LiveID, pk []byte, most int) (
 	if !ok || s.query() == nil {
 		return nil, fault.New(fault.NotFound, "live query %q does not exist", id)
 	}
+	if s.call != nil {
+		return nil, fault.New(fault.PermissionDenied, "live query %q is a CALL, which shows only its "+
+			"result; trace a live query of its SELECT instead", id)
+	}
 	if s.reader {
 		return nil, fault.New(fault.PermissionDenied, "live query %q reads another user's rows, "+
 			"whose history is private; trace a live query of that user instead", id)

@@ -41,7 +41,8 @@ func (g *queryGroup) hasNewWarningsLocked() bool {
 // of a snapshot precede its last batch. They wait until the first message has been delivered.
 func (s *Subscription) emitWarnings() {
 	pending := s.group.rowWarnings()[s.warningsSent:]
-	if len(pending) == 0 || s.endSent {
+	// A live call's warning could come from a row that the call would not return.
+	if len(pending) == 0 || s.endSent || s.call != nil {
 		return
 	}
 	if len(s.out) > 0 {

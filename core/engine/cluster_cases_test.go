@@ -199,6 +199,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"RepeatedFormResends":         testClusterRepeatedFormResends,
 	"RestoreErasedSegments":       testClusterRestoreErasedSegments,
 	"ResumeNeedsRights":           testClusterResumeNeedsRights,
+	"LiveCall":                    testClusterLiveCall,
 	"ResyncAfterRestart":          testClusterResyncAfterRestart,
 	"RollingUpgrade":              testClusterRollingUpgrade,
 	"RoutesAroundASilentNode":     testClusterRoutesAroundASilentNode,

@@ -82,6 +82,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 		},
 		OnInstalled: func(s ident.ShardID) {
 			e.follower.Installed(s)
+			e.hub.RecheckCalls()
 			e.quotas.shardReplaced()
 			e.members.ShardReplaced(s)
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -53,12 +54,9 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 	}
 	arguments := r.nested()
 	defer arguments.memory.Close()
-	args, err := r.evaluateArgs(ctx, arguments, n.Args)
+	args, err := r.evaluateArgs(ctx, arguments, n)
 	if err != nil {
 		return err
-	}
-	if n.ByName {
-		args[0].isObject = true
 	}
 	call := r.callStandalone
 	if r.session.Tx != nil {
@@ -143,7 +141,7 @@ func (r *run) tryCall(
 			err = c.recordEvent(ctx, s)
 		}
 		if err == nil {
-			planned, err = c.runSteps(ctx, s, args)
+			planned, err = c.runSteps(ctx, s, args, c.procedure.Steps)
 		}
 		return err
 	})
@@ -259,7 +257,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 			tx.RollbackTo(savepoint)
 		}
 		if c, err = r.invoke(ctx, s, present, key, tx.Transaction); err == nil {
-			planned, err = c.runSteps(ctx, s, args)
+			planned, err = c.runSteps(ctx, s, args, c.procedure.Steps)
 		}
 		return err
 	})
@@ -284,7 +282,7 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 		return nil, err
 	}
 	if c.procedure.Writes {
-		call := transaction.Call{Key: key, Caller: r.id, Member: c.member, Role: c.id.Role}
+		call := transaction.Call{Key: key, Caller: r.id, Member: c.member.Role, Role: c.id.Role}
 		if tx.Calls == nil {
 			tx.Calls = make(map[transaction.Call]struct{})
 		}
@@ -321,13 +319,10 @@ func mayDependOnRows(err error) bool {
 	return code != fault.Internal && !code.Info().Retryable
 }
 
-// invoke checks that the caller may call a procedure in the state s, and returns the invocation. It
-// reads the procedure and its definer's account from definitions, which may be newer than s.
-func (r *run) invoke(
-	ctx context.Context, s *reading.State, definitions *store.View, key string,
-	tx *commit.Transaction,
-) (*invocation, error) {
-	member, err := r.callerInGroup(s.View)
+// authorizeCall checks that the caller may call a procedure in v, and returns the invocation. It
+// reads the procedure and its definer's account from definitions, which may be newer than v.
+func (r *run) authorizeCall(v, definitions *store.View, key string) (*invocation, error) {
+	member, err := r.callerInGroup(v)
 	if err != nil {
 		return nil, err
 	}
@@ -335,8 +330,10 @@ func (r *run) invoke(
 	if err != nil {
 		return nil, err
 	}
-	r.process.Cost.Name = r.x.Board.Meter.Name("CALL " + p.FullName())
-	r.usage.RowsWritten = 0 // reset the count of an earlier attempt
+	if r.st.Kind == dialect.Call && r.process != nil {
+		r.process.Cost.Name = r.x.Board.Meter.Name("CALL " + p.FullName())
+		r.usage.RowsWritten = 0 // reset the count of an earlier attempt
+	}
 	id, err := r.x.procedures.Authorize(definitions, p, r.id, member.Role)
 	if err != nil {
 		return nil, err
@@ -344,6 +341,20 @@ func (r *run) invoke(
 	if err := cmp.Or(r.checkDryRunCall(p), r.checkNotSignInProcedure(p)); err != nil {
 		return nil, err
 	}
+	return &invocation{caller: r, procedure: p, id: id, member: member,
+		readsHidden: r.id.Caller == principal.Visitor}, nil
+}
+
+// invoke is authorizeCall for a call that runs in the state s, and adds its writes to tx.
+func (r *run) invoke(
+	ctx context.Context, s *reading.State, definitions *store.View, key string,
+	tx *commit.Transaction,
+) (*invocation, error) {
+	c, err := r.authorizeCall(s.View, definitions, key)
+	if err != nil {
+		return nil, err
+	}
+	p, member := c.procedure, c.member
 	if p.CommitOnReturn && r.session.Tx != nil {
 		return nil, fault.New(fault.Unsupported, "procedure %s has COMMIT ON RETURN, so it can't be "+
 			"called in a transaction; end the transaction first, and in a MySQL session turn "+
@@ -363,8 +374,8 @@ func (r *run) invoke(
 			return nil, err
 		}
 	}
-	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx,
-		ownReads: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
+	c.tx, c.ownReads = tx, r.resetOwnReads(new(readset.Own))
+	return c, nil
 }
 
 // callerInGroup returns the acting user's membership in the request's group. It is the zero value

@@ -32,7 +32,8 @@ var (
 
 // namedOwner is the owner that an @user(value) or @group(value) resolves to in one attempt.
 type namedOwner struct {
-	id ident.UserID // "" if the owner does not exist or may not be used
+	given ident.UserID // the id in the value; "" if it is not a valid id
+	id    ident.UserID // "" if the owner does not exist or may not be used
 	// lacksAccount is set if no account has this user id. Writes are refused, or a mistyped id
 	// would store rows for whoever later signs up under it, with a new quota for each id.
 	lacksAccount bool
@@ -41,7 +42,8 @@ type namedOwner struct {
 
 // nameOwner resolves the value that a step has computed for o, and stores it in c.owners.
 func (c *invocation) nameOwner(o *procedure.OwnerValue, v value.Value) (err error) {
-	named := namedOwner{id: o.Parse(v), isNull: v.IsNull()}
+	id := o.Parse(v)
+	named := namedOwner{given: id, id: id, isNull: v.IsNull()}
 	if named.id != "" && !o.IsGroup { // a group is checked later, in OpenOwnerValue
 		named, err = c.checkUser(named.id)
 	}
@@ -54,17 +56,19 @@ func (c *invocation) nameOwner(o *procedure.OwnerValue, v value.Value) (err erro
 func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	x, caller := c.caller.x, c.caller.id
 	accounts, key := catalog.KeptUsers.Table(), value.AppendKey(nil, value.NewText(string(user)))
-	c.reads.Add(readset.Target{
-		Table: accounts.ID, Schema: accounts.Version, Shard: ident.SystemShard,
-		Partition: accounts.Partition(ident.SystemShard),
-	}, readset.Span{Lo: key, Hi: append(slices.Clip(key), 0)})
+	if c.live == nil {
+		c.reads.Add(readset.Target{
+			Table: accounts.ID, Schema: accounts.Version, Shard: ident.SystemShard,
+			Partition: accounts.Partition(ident.SystemShard),
+		}, readset.Span{Lo: key, Hi: append(slices.Clip(key), 0)})
+	}
 
 	target, err := x.Accounts.Target(user)
 	if err != nil || target.Dropped || access.ActFor(c.id, target) != nil {
-		return namedOwner{}, err
+		return namedOwner{given: user}, err
 	}
 	if user == caller.Acting() || user == c.signingIn() {
-		return namedOwner{id: user}, nil
+		return namedOwner{given: user, id: user}, nil
 	}
 	v := x.Env.DB.View() // the transaction's snapshot may predate the account's suspension
 	defer v.Release()
@@ -72,9 +76,9 @@ func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	seq, err := catalog.KeptUsers.Get(x.Env.DB, v, string(user), &account)
 	// A back end still reaches a suspended user's rows, for example to record a payment.
 	if err != nil || account.Suspended != nil && access.BoundByRules(caller, "") {
-		return namedOwner{}, err
+		return namedOwner{given: user}, err
 	}
-	return namedOwner{id: user, lacksAccount: seq == 0}, nil
+	return namedOwner{given: user, id: user, lacksAccount: seq == 0}, nil
 }
 
 // OpenOwnerValue is result.Env.Open for a table of @user(value) or @group(value). number counts
@@ -90,17 +94,25 @@ func (j ownerResolver) OpenOwnerValue(env *result.Env, t *ddl.Table, number int,
 	if c.procedure.Owners[number-1].IsGroup {
 		missing = errNoGroup
 	}
+	if _, isGroup := named.id.Group(); c.live != nil && c.live.invocation != nil &&
+		named.id != "" && !isGroup && t.PerUser() {
+		// BeginUpdate has checked the account. A second check would fail if it was dropped since.
+		return named.id, nil
+	}
 	if named.id != "" && !(write && named.lacksAccount) {
 		exact := *env
 		exact.Named = nil // the id is already resolved; Named could take a user for a group
 		owner, err := exact.Open(t, named.id, write)
 		isMissing := fault.Is(err, fault.GroupNotFound)
-		if _, isGroup := named.id.Group(); isGroup && (err == nil || isMissing) {
+		if _, isGroup := named.id.Group(); isGroup && c.live == nil && (err == nil || isMissing) {
 			j.recordDocuments(env, catalog.KeptGroups, named.id, "")
 		}
 		if !isMissing {
 			return owner, err
 		}
+	}
+	if c.live != nil {
+		return c.live.openUnusable(env, t, named.given, c.caller.id.Owner())
 	}
 	if write {
 		// Procedures have no IF, so a step is skipped by an INSERT ... SELECT of no rows. Allow a

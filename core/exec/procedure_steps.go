@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
@@ -28,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -39,8 +41,9 @@ type invocation struct {
 	caller    *run // the run of the CALL, which is charged for the memory of all steps
 	procedure *procedure.Procedure
 	id        session.Identity // the identity that the steps run with
-	member    ident.MemberRole // the caller's role in the group, if any
+	member    group.Member     // the caller's membership in the request's group, if any
 	tx        *commit.Transaction
+	live      *liveCall // nil unless the call is subscribed to
 
 	reads    readset.Set  // validated at commit: the reads of policies and a definer's steps
 	ownReads *readset.Own // reads made with the caller's rights; nil if not validated
@@ -60,17 +63,21 @@ func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
 	groups := c.caller.ownerResolver(s)
 	groups.step = step
 	env.User, env.Groups = c.caller.id.Acting(), groups
-	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
 	env.InsertID, env.InProcedure, env.Dialect = 0, true, c.procedure.Dialect
+	if c.live != nil { // it commits nothing
+		return
+	}
+	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
 	env.OwnReads = c.ownReads
 }
 
-// runSteps adds the writes of all steps to c.tx, and returns the result of the last one.
-func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argument) (
-	last *result.Result, err error,
-) {
-	p := c.procedure
+// runSteps runs list, which is the procedure's first steps or all of them. It adds their writes to
+// c.tx, and returns the result of the last one.
+func (c *invocation) runSteps(
+	ctx context.Context, s *reading.State, args []argument, list []procedure.Step,
+) (last *result.Result, err error) {
+	p, last := c.procedure, new(result.Result)
 	c.caller.memory.Set(0) // release the memory of an earlier attempt
 	if err := c.bindArgs(args); err != nil {
 		return nil, inContext(err, "procedure "+p.FullName())
@@ -84,14 +91,18 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	}
 	c.outputs = make(map[string]map[string]value.Value, len(p.Steps))
 	c.owners = make([]namedOwner, len(p.Owners))
-	for i := range p.Steps {
-		step := &p.Steps[i]
-		last, err = c.measureStep(ctx, s, step, i == len(p.Steps)-1)
+	for i := range list {
+		step := &list[i]
+		if c.live != nil { // the subscription is measured as a whole
+			last, err = c.runStep(ctx, s, step, false, nil)
+		} else {
+			last, err = c.measureStep(ctx, s, step, i == len(list)-1)
+		}
 		if err == nil && step.Owner != nil {
 			err = c.nameOwner(step.Owner, last.Returned.Rows[0][0])
 		}
 		if err != nil {
-			return nil, inContext(c.concealValues(err), "procedure "+p.FullName()+", step "+step.Name)
+			return nil, c.stepError(step, err)
 		}
 		if !step.Raises {
 			continue
@@ -107,6 +118,11 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 	}
 	c.caller.warnings = &c.warnings
 	return last, nil
+}
+
+// stepError returns the error of a step as the caller may see it.
+func (c *invocation) stepError(step *procedure.Step, err error) error {
+	return inContext(c.concealValues(err), "procedure "+c.procedure.FullName()+", step "+step.Name)
 }
 
 func (c *invocation) raised(message value.Value) error {
@@ -135,7 +151,8 @@ type argument struct {
 
 // evaluateArgs evaluates arguments with the caller's own rights, in the nested run n, which holds
 // their memory. It comes before the call queues, so that a slow argument delays nobody else.
-func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argument, error) {
+func (r *run) evaluateArgs(ctx context.Context, n *run, call *ast.Call) ([]argument, error) {
+	texts := call.Args
 	if len(texts) == 0 && len(r.req.Params) > 0 {
 		return nil, fault.New(fault.InvalidParameter, "wrong number of parameters: expected 0, got %d",
 			len(r.req.Params))
@@ -170,6 +187,7 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 		args[i] = argument{Value: planned.Columns[i].AsParam(v),
 			fromJSON: r.req.JSONParams && isPlaceholder(texts[i])}
 	}
+	args[0].isObject = call.ByName
 	return args, nil
 }
 
@@ -226,17 +244,12 @@ func (c *invocation) runStep(
 	ctx context.Context, s *reading.State, step *procedure.Step, isLast bool, usage *cost.Usage,
 ) (*result.Result, error) {
 	r := c.caller
-	if err := r.x.Deny.Check(c.id.Role, step.Statement.Kind, step.Statement.Node); err != nil {
-		return nil, err
-	}
-	params, err := c.values(step)
+	n, err := c.newStepRun(step)
 	if err != nil {
 		return nil, err
 	}
-	n := r.nested()
 	defer n.memory.Close()
-	n.id, n.st, n.stepOf, n.auditedUses, n.usage = c.id, &step.Statement, c, nil, usage
-	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
+	n.usage = usage
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	c.writeRefusal = nil
 	planned, err := n.plan(ctx, s)
@@ -284,6 +297,21 @@ func (c *invocation) runStep(
 	return out, r.memory.Grow(max(0, added))
 }
 
+// newStepRun returns the run of a step. The caller must close its memory account.
+func (c *invocation) newStepRun(step *procedure.Step) (*run, error) {
+	if err := c.caller.x.Deny.Check(c.id.Role, step.Statement.Kind, step.Statement.Node); err != nil {
+		return nil, err
+	}
+	params, err := c.values(step)
+	if err != nil {
+		return nil, err
+	}
+	n := c.caller.nested()
+	n.id, n.st, n.stepOf, n.auditedUses, n.inLiveCall = c.id, &step.Statement, c, nil, c.live != nil
+	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
+	return n, nil
+}
+
 // values returns the values for the $1, $2 and so on of a step.
 func (c *invocation) values(step *procedure.Step) ([]value.Value, error) {
 	list := make([]value.Value, len(step.References))
@@ -311,10 +339,7 @@ func (c *invocation) keepOutput(
 		return
 	}
 	out.Columns, out.Returned = slices.Clone(columns), &result.Returned{Rows: rows}
-	labels := make([]string, len(columns))
-	for i := range columns {
-		labels[i] = columns[i].Name
-	}
+	labels := columnLabels(columns)
 	first := make(map[string]value.Value, len(columns))
 	for i, name := range step.ColumnNames(labels) {
 		if first[name] = value.NullValue; len(rows) > 0 {
@@ -325,6 +350,14 @@ func (c *invocation) keepOutput(
 		}
 	}
 	c.outputs[step.Name] = first
+}
+
+func columnLabels(columns []result.Column) []string {
+	labels := make([]string, len(columns))
+	for i := range columns {
+		labels[i] = columns[i].Name
+	}
+	return labels
 }
 
 // readRows returns all rows or only the first, and closes them. It always reads to the end, since
@@ -354,7 +387,7 @@ func (r *run) readRows(ctx context.Context, rows result.Rows, all bool, payer *m
 func (c *invocation) noteTableUses(uses []tableUse) {
 	r := c.caller
 	for _, a := range uses {
-		if c.member != "" && a.user == r.id.Group.Owner() {
+		if c.member.Role != "" && a.user == r.id.Group.Owner() {
 			a.user = r.actingFor()
 		}
 		if a.user != "" && !slices.Contains(r.auditedUses, a) {
@@ -366,7 +399,7 @@ func (c *invocation) noteTableUses(uses []tableUse) {
 // watchTables sets c.readsHidden when a step opens, with the definer's rights, a table that the
 // caller may not read. That table's values can reach the errors of this step and all later ones.
 func (c *invocation) watchTables(step *access.Rights) {
-	if c.procedure.Invoker {
+	if c.procedure.Invoker || c.readsHidden {
 		return
 	}
 	caller, audit := *step, step.Seen

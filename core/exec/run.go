@@ -87,6 +87,8 @@ type run struct {
 	// overlay has the past rows that a resuming live query reads in place of the stored ones.
 	overlay *writeset.Set
 
+	inLiveCall bool // the run evaluates an argument or a step while a live call is opened
+
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // if not nil, replaces the rows of the query's system table
 
@@ -419,7 +421,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	if !r.req.LongKeys && r.req.Depth != commit.AliasDepth {
 		env.MaxKeyBytes = r.x.limits.KeyBytes
 	}
-	env.Memory, env.Usage = &r.memory, r.usage
+	env.Memory, env.Usage, env.InLiveCall = &r.memory, r.usage, r.inLiveCall
 	r.session.ShowInsertID(env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()

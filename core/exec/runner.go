@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
@@ -78,6 +79,16 @@ func (c *runner) Request() (*command.Request, error) {
 func (c *runner) Attached(name string) string { return c.req.Attached[name] }
 
 func (c *runner) Follow(ctx context.Context, query string) (live.Spec, error) {
+	call, err := callIn(c.st, query)
+	switch {
+	case err != nil:
+		return live.Spec{}, err
+	case call != nil && c.st.Kind == dialect.Explain && c.id.Role == ident.RoleUser:
+		return live.Spec{}, fault.New(fault.PermissionDenied, "EXPLAIN LIVE CALL shows the "+
+			"procedure's tables, so it requires the role service or dba")
+	case call != nil:
+		return (*run)(c).compileLiveCall(ctx, call)
+	}
 	spec, err := (*run)(c).compileLive(ctx, query)
 	spec.Reader = c.readsProfile
 	return spec, err

@@ -114,7 +114,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		return nil, err
 	}
 	if len(stmts) != 1 {
-		return nil, fault.New(fault.LiveUnsupportedQuery, "a live query must be a single SELECT")
+		return nil, fault.New(fault.LiveUnsupportedQuery, "a live query must be a single SELECT or CALL")
 	}
 	r := &run{
 		x: x, id: id, st: &stmts[0], session: new(transaction.State), inboxGroup: &sub.Of,
@@ -127,28 +127,22 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if r.id, err = x.identityFor(ctx, id, r.st); err != nil {
 		return nil, err
 	}
-	for _, kind := range [...]dialect.Kind{dialect.Subscribe, dialect.Select} {
-		if err := x.Deny.Check(r.id.Role, kind, nil); err != nil {
-			return nil, err
-		}
+	call, err := callIn(r.st, query)
+	if err = cmp.Or(err, x.Deny.Check(r.id.Role, dialect.Subscribe, nil)); err != nil {
+		return nil, err
 	}
 	r.memory.Open(x.Memory, payerOf(r.id))
 	defer r.memory.Close()
 	r.deadline.Init(ctx, time.Now().Add(x.limits.StatementTimeout))
 	defer r.deadline.Cancel()
-	before := x.Reader.Catalog.Snapshot()
-	spec, err := r.compileLive(&r.deadline, query)
+	var spec live.Spec
+	if call != nil {
+		spec, err = r.compileLiveCall(&r.deadline, call)
+	} else {
+		spec, err = r.compileLiveSelect(&r.deadline, query)
+	}
 	if replica.IsElsewhere(err) {
 		return nil, err
-	}
-	// If a migration has locked the query's tables, it may be about to repair the view, so return
-	// the lock's error instead.
-	if mayBeInvalidView(err) {
-		for _, tables := range []*catalog.Snapshot{before, x.Reader.Catalog.Snapshot()} {
-			if lock := lockOnText(tables, query, sub.Namespace, true); lock != nil {
-				return nil, lock.Err()
-			}
-		}
 	}
 	err = statement.Moved(err, offset)
 	r.st, r.req.Remote = &dialect.Statement{Kind: dialect.Subscribe}, sub.Remote
@@ -166,7 +160,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		// The subscription with no group must have no rows, so use the user's id as a group id.
 		spec.User = ident.GroupID(r.id.User()).Owner()
 		spec.Options.From = nil
-	} else {
+	} else if call == nil {
 		spec.Part = sub.Of != ""
 		r.requireMembership(&spec)
 		r.checkPassedRoles(&spec)
@@ -200,6 +194,25 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	x.closeIfViewsChanged(s, spec.Query.Views)
 	s.Settle()
 	return s, nil
+}
+
+// compileLiveSelect is compileLive with the checks of deny lists and migration locks.
+func (r *run) compileLiveSelect(ctx context.Context, query string) (live.Spec, error) {
+	if err := r.x.Deny.Check(r.id.Role, dialect.Select, nil); err != nil {
+		return live.Spec{}, err
+	}
+	before := r.x.Reader.Catalog.Snapshot()
+	spec, err := r.compileLive(ctx, query)
+	// If a migration has locked the query's tables, it may be about to repair the view, so return
+	// the lock's error instead.
+	if mayBeInvalidView(err) {
+		for _, tables := range []*catalog.Snapshot{before, r.x.Reader.Catalog.Snapshot()} {
+			if lock := lockOnText(tables, query, r.req.Namespace, true); lock != nil {
+				return live.Spec{}, lock.Err()
+			}
+		}
+	}
+	return spec, err
 }
 
 // readsDeletedRows reports whether a result may have deleted rows. Any other re-evaluated query
@@ -316,6 +329,8 @@ type rerunner struct {
 	req dispatch.Request
 	st  dialect.Statement
 
+	stepOf *invocation // the live call whose last step the query is, or nil
+
 	systemRows viewRows // supplies the rows of the query's system table; nil if it reads none
 
 	overlay *writeset.Set // past rows that replace the stored ones for a resume; else nil
@@ -350,14 +365,18 @@ func (a *rerunner) run(
 ) (_ []result.Column, err error) {
 	req := a.req
 	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
-	r.overlay = a.overlay
-	if r.usage, _ = ctx.Value(usageKey{}).(*cost.Usage); r.usage != nil {
+	r.overlay, r.stepOf = a.overlay, a.stepOf
+	payer := payerOf(a.id)
+	r.usage, _ = ctx.Value(usageKey{}).(*cost.Usage)
+	if c := a.stepOf; c != nil {
+		payer = payerOf(c.caller.id)
+	} else if r.usage != nil {
 		r.usage.SQL = a.st.Text // record the text that actually runs, maybe another subscriber's
 	}
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
 	}
-	r.memory.Open(a.x.Memory, payerOf(a.id))
+	r.memory.Open(a.x.Memory, payer)
 	defer r.memory.Close()
 	res, err := r.plan(ctx, a.x.Reader.On(v))
 	if err != nil {

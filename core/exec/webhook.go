@@ -85,7 +85,7 @@ func (c *invocation) recordEvent(ctx context.Context, s *reading.State) error {
 	record := invocation{caller: r, procedure: recorder, id: r.id, tx: c.tx}
 	_, err = record.runSteps(ctx, s, []argument{
 		{Value: value.NewText(call.Webhook)}, {Value: value.NewText(call.IDHash)},
-	})
+	}, recorder.Steps)
 	if fault.Is(err, fault.DuplicateKey) {
 		return errDuplicateEvent
 	}

@@ -7,18 +7,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// Followed returns the SELECT that a statement asks to follow, at which offset it stands, and
-// the options with those that the statement itself gives filled in.
+// Followed returns the SELECT or CALL that a statement subscribes to, its offset in the statement,
+// and o completed by the statement's own options.
 func Followed(st *dialect.Statement, o live.SubscribeOptions) (
 	query string, offset int, _ live.SubscribeOptions, err error,
 ) {
-	if st.Kind == dialect.Select {
+	if st.Kind == dialect.Select || st.Kind == dialect.Call {
 		return st.Text, 0, o, nil
 	}
 	n, ok := st.Node.(*ast.Subscribe)
 	if !ok {
 		return "", 0, o, fault.New(fault.LiveUnsupportedQuery,
-			"can't subscribe to %s; use a SELECT", st.Kind)
+			"can't subscribe to %s; use a SELECT or a CALL", st.Kind)
 	}
 	if o.LastRows == nil {
 		o.LastRows = n.Options.LastRows

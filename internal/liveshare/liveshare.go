@@ -8,6 +8,9 @@ import "github.com/kalamdb/kalamdb-go/commons/value"
 type Plan struct {
 	Cost Cost
 
+	// Call is set for the query of a live call, whose subscribers may not read its tables.
+	Call bool
+
 	// Private is the reason why each member of a group needs a result of their own, or "" if all
 	// who may read the tables get the same rows.
 	Private string

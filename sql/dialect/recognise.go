@@ -273,7 +273,7 @@ func (p *parser) explain() (Kind, Node, error) {
 		"VERBOSE":
 		return 0, nil, p.unsupported("EXPLAIN %s is not supported; use EXPLAIN SELECT", word)
 	default:
-		if start.Kind == LeftParen {
+		if start.Kind == LeftParen || n.Live && p.atCall() {
 			break
 		}
 		if next := p.i + 1; word != "" && (next == len(p.toks) || p.toks[next].Kind == Dot) {

@@ -30,7 +30,7 @@ func (p *parser) subscribe() (Kind, Node, error) {
 		}
 	}
 	n := &ast.Subscribe{}
-	isQuery := p.is(wordSelect) || p.is(wordWith) || p.peek().Kind == LeftParen
+	isQuery := p.is(wordSelect) || p.is(wordWith) || p.peek().Kind == LeftParen || p.atCall()
 	if !isQuery {
 		if _, err := p.name("a table or SELECT"); err != nil {
 			return 0, nil, err
@@ -56,6 +56,15 @@ func (p *parser) subscribe() (Kind, Node, error) {
 		}
 	}
 	return p.complete(Subscribe, n)
+}
+
+// atCall reports whether a CALL begins here, and not the name of a table that is named call.
+func (p *parser) atCall() bool {
+	if !p.is("CALL") || p.i+2 >= len(p.toks) || p.is("CALL", "WHERE") || p.is("CALL", "OPTIONS") {
+		return false
+	}
+	after := p.toks[p.i+2]
+	return after.Kind == Dot || after.Kind == LeftParen || after.Is(p.src, "USING")
 }
 
 func subscribeOption(opts *ast.SubscribeOptions, o option) error {

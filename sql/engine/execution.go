@@ -84,6 +84,11 @@ func (x *execution) start() error {
 	if x.result.SetsInsertID && (x.Env.MySQL == nil || x.Env.InProcedure) {
 		return bind.ErrSetsInsertID()
 	}
+	if x.Env.InLiveCall {
+		if err := checkUnchanging(p.statement); err != nil {
+			return err
+		}
+	}
 	for _, call := range p.statement.SessionCalls {
 		if call.Name == "group_role" && x.Env.GroupRole == "" {
 			if err := x.Env.LoadGroupRole(); err != nil {

@@ -29,6 +29,8 @@ type liveKey struct {
 	sql, params string
 	namespace   ident.NamespaceID
 	user        string // the user and the group, if the query calls a function of the session
+	call        bool   // Env.InLiveCall
+	dialect     int    // Env.Dialect
 }
 
 // liveQuery is a compiled live query, which all users share.
@@ -83,7 +85,8 @@ func (x *execution) liveQuery(sql string) (*liveQuery, error) {
 	for _, p := range x.Env.Params {
 		params = serde.AppendValue(params, p)
 	}
-	shared := liveKey{sql: sql, params: string(params), namespace: x.Env.Namespace}
+	shared := liveKey{sql: sql, params: string(params), namespace: x.Env.Namespace,
+		call: x.Env.InLiveCall, dialect: x.Env.Dialect}
 	private := shared
 	private.user = x.userComment() + x.groupComment()
 	for _, key := range [...]liveKey{shared, private} {
@@ -154,6 +157,15 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 				"does not depend only on the rows", strings.ToUpper(call.Name)).At(0, x.text.Offset(call.Pos))
 		}
 	}
+	isCall := x.Env.InLiveCall
+	if isCall {
+		if err := checkCallQuery(st); err != nil {
+			return nil, err
+		}
+		if st.Result.Key == nil {
+			st.Result.Key = keyOfJoin(st)
+		}
+	}
 	if st.Views == nil && slices.ContainsFunc(st.Tables, isGroupTable) {
 		return x.compileGroupTable(b, st)
 	}
@@ -170,14 +182,18 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 		return nil, err
 	}
 	l := new(liveProgram)
-	if members := memberTables(st); members != nil || !x.compileSingleTable(b, st, q, l) {
+	if members := memberTables(st); members != nil || isCall || !x.compileSingleTable(b, st, q, l) {
 		q.Rerun = &predicate.Rerun{Follows: follows, Reads: reads, Ordered: st.Result.Ordered,
 			One: st.Result.OneRow, Incremental: x.incremental(b, st, l), Members: members,
 			StoredKeys: storedKeys(st)}
 		for _, t := range reads {
 			q.Text += fmt.Sprintf(" /* %s version %d */", t.SQLName(), t.Version)
 		}
-		x.planFamily(b, st, q, l)
+		if q.Sharing.Call = isCall; isCall {
+			q.Text += fmt.Sprintf(" /* ids %q */", idParams(x.Env.Params))
+		} else {
+			x.planFamily(b, st, q, l)
+		}
 	}
 	q.Sharing.Private, q.Sharing.Cost = privateReason(st, q.Rerun), l.finish()
 	l.warnings.Add(x.Warnings...) // of the constants in ranges of keys

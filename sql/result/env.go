@@ -112,6 +112,9 @@ type Env struct {
 	// InProcedure is set for a step of a procedure or a flow. It means the same for every caller, and
 	// must not change the caller's session.
 	InProcedure bool
+	// InLiveCall is set while a subscription to a CALL is opened. Run then refuses a statement whose
+	// result could change, and CompileLive always materializes the result.
+	InLiveCall bool
 	// Dialect is the ddl.CheckDialect of the release that defined such a step, or 0 before 0.6.
 	Dialect int
 	// Part, if set, selects the part of a live query's result to compute; see

@@ -46,7 +46,9 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 		add("woken by", liveWakes(q))
 	}
 	add("change costs", e.hub.Cost(q))
-	if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
+	if spec.Call != nil {
+		add("resumes", "with a resync and a new snapshot, because it is a CALL")
+	} else if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
 		add("resumes", "with a resync and a new snapshot, because it reads other users' rows")
 	} else {
 		add("resumes", liveResume(q))
@@ -61,6 +63,9 @@ func liveSharing(spec *live.Spec) string {
 	q := spec.Query
 	if q.Sharing.Private != "" {
 		return "no, only by one user's devices, because " + q.Sharing.Private
+	}
+	if spec.Call != nil {
+		return "yes, by all callers who use the same arguments"
 	}
 	text := "yes, by all subscribers to these rows"
 	if _, ok := spec.User.Group(); ok || q.Table.Bare != nil {

@@ -107,6 +107,10 @@ func (q *queries) trace(ctx context.Context, c *statement.Call, n *ast.TraceDeli
 	if err != nil {
 		return nil, err
 	}
+	if info.Table == 0 { // a CALL, which the hub refuses
+		_, err := q.hub.Trace(ctx, n.ID, nil, maxTrace)
+		return nil, err
+	}
 	if t := groupwatch.TableByID(info.Table); t != nil {
 		return nil, fault.New(fault.Unsupported, "TRACE DELIVERY is not supported for %s; compare "+
 			"the live query's rows with a SELECT instead", t.FullName())

@@ -97,6 +97,9 @@ type Procedure struct {
 	seq clock.Seq // of its document
 }
 
+// SameVersion reports whether two values of one procedure have the same definition and grants.
+func (p *Procedure) SameVersion(other *Procedure) bool { return p.seq == other.seq }
+
 // Cache reads procedures, and keeps the recently used ones compiled. It is safe for concurrent use.
 type Cache struct {
 	db       *store.DB
