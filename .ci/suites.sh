@@ -14,7 +14,7 @@ packages='mysqld go-packages short-bucket emulators test-release short-bench off
     sdk test-console example providers nextjs phone mysql-clients python python-chat native-packages'
 all="verify lint-clients test $system $packages
     test-six-nodes mysql-clients-oracle mysql-suites model-names real-model moving verify-uploads
-    crash-files crash-flows fuzz noisy greedy recovery slow-bucket soak"
+    crash-files crash-flows fuzz noisy greedy live-calls recovery slow-bucket soak"
 
 # required_programs SUITE prints the programs without which a suite is skipped.
 required_programs() {

@@ -97,6 +97,9 @@ GREEDY ?= -phases 2
 greedy: $(SYSTEM_SERVERS) ## let a guest send the largest requests of every kind to one server and to three nodes; GREEDY= has flags
 	for nodes in 1 3; do KALAM_SEED=$${KALAM_SEED:-new} $(soak) -runs 1 -workloads greedy -faults none -nodes $$nodes $(GREEDY) || exit; done
 
+live-calls: $(SYSTEM_SERVERS) ## change rows and rights under live calls on six nodes, with failovers
+	KALAM_SEED=$${KALAM_SEED:-new} $(soak) -runs 3 -phases 6 -nodes 6 -workloads calls -faults kill,move-leader,pause-leader
+
 replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shrink reduces it
 	$(soak) -replay '$(or $(FAILURE),$(error set FAILURE to a folder in bin/system-failures))' $(SOAK)
 

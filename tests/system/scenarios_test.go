@@ -41,6 +41,7 @@ var scenarios = []struct {
 	{nodes: 1, workloads: "model", faults: "none none kill none"},
 	{nodes: 1, workloads: "model", faults: "none none none none"},
 	{nodes: 1, workloads: "model", faults: "none none none none"},
+	{nodes: 1, workloads: "calls", faults: "kill"},
 }
 
 func TestScenarios(t *testing.T) {

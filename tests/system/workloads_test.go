@@ -2,6 +2,7 @@ package system_test
 
 import (
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/calls"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/coldtier"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/consistency"
 	"github.com/kalamdb/kalamdb-go/tests/system/workloads/features"
@@ -12,6 +13,7 @@ import (
 
 // workloads lists all workloads.
 var workloads = []harness.Workload{
+	calls.Workload,
 	coldtier.Workload,
 	consistency.Workload,
 	live.Workload,
