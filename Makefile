@@ -36,6 +36,10 @@ demo: build ## load real messages into a server of its own, with a live query ru
 team-chat: build sdk-build examples/team-chat/node_modules ## start the example app with sample data (needs Node 26 and npm)
 	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
 
+support-inbox: build sdk-build ## start the example of a support inbox (needs Node 26 and npm)
+	cp sdk/typescript/dist/kalamdb.min.js examples/support-inbox/public/
+	$(BIN)/kalam dev examples/support-inbox
+
 test: build $(GOTESTSUM) ## run the quick tests; PKG=core/engine and TEST=TestName select some
 	@KALAM_TEST_TIER=quick $(IN_MEMORY) $(call gotest,quick) -p 4 $(call select,$(QUICK_PKGS),,_(system|packages)$$)
 

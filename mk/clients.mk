@@ -51,11 +51,11 @@ examples/team-chat/node_modules: examples/team-chat/package-lock.json
 	cd examples/team-chat && npm ci --loglevel=error && touch node_modules
 
 # The tests of chat build the client, which the others need too.
-example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the templates, in Chromium (needs Node 26, npm and Chromium)
+example: build examples/team-chat/node_modules ## play the examples and the templates, in Chromium (needs Node 26, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm run test:schema
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/*.test.mjs \
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs examples/support-inbox/test/*.test.mjs tests/clients/assistant/*.test.mjs \
 	    tests/clients/templates/react.test.mjs tests/clients/templates/guide.test.mjs
 
 templates: build sdk-build ## check the templates' types, migrations and rules; KALAM_REWRITE=1 generates their files again (needs Node 26 and npm)
@@ -78,7 +78,7 @@ python-chat: build sdk-build python-tools ## compare Python's chat route with Ty
 lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 26, npm and Python 3.15)
 	@$(MAKE) -s -C tests/clients/mysqlclients lint
 	cd examples/team-chat && npm run -s check
-	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc
+	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc && npx tsc -p ../support-inbox
 lint-python: python-tools
 	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
 	    $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy
