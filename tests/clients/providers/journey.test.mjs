@@ -57,18 +57,27 @@ test("a guest signs in, pays, is notified, shares a note and deletes the account
   assert.equal(await showPush(page, message.text), "500 cents were added");
 
   await button("Share").click();
-  const visitor = await open(t, await page.locator("#link[href]").getAttribute("href"));
+  const revoked = await page.locator("#link[href]").getAttribute("href");
+  const visitor = await open(t, revoked);
   await visitor.getByText("written as a guest").waitFor();
-  assert.equal((await accounts()).length, 1, "the visitor has no account");
+  assert.deepEqual((await accounts()).filter((account) => account.id !== id).map((account) => account.guest), [true]);
+  await server.rows("UPDATE app.notes SET text = 'edited later'", id);
+  await visitor.getByText("edited later").waitFor();
+  await button("Revoke my links").click();
+  await visitor.getByText("This note is not shared.").waitFor();
+
+  await button("Share").click();
+  await visitor.goto(await page.locator(`#link:not([href="${revoked}"])`).getAttribute("href"));
+  await visitor.reload(); // only the fragment has changed
+  await visitor.getByText("edited later").waitFor();
   assert.deepEqual(await app.subscribers(), [id]);
   assert.equal(await page.locator("#problem").textContent(), "");
 
   page.once("dialog", (dialog) => dialog.accept());
   await button("Delete my account").click();
   await page.getByText("Your account is deleted.").waitFor();
-  await visitor.reload();
-  await visitor.getByText("this link does not exist").waitFor();
-  assert.equal(await visitor.locator("#shared").textContent(), "");
-  await until(async () => (await accounts()).length + (await app.subscribers()).length === 0, "no account and no subscription");
+  await visitor.getByText("This note is not shared.").waitFor();
+  assert.equal(await visitor.locator("body").innerText(), "This note is not shared.");
+  await until(async () => (await accounts()).every((account) => account.id !== id) && (await app.subscribers()).length === 0, "no account and no subscription");
   assert.deepEqual([app.push.subscriptions.size, app.push.messages.length], [0, 1]);
 });

@@ -79,7 +79,7 @@ export async function startBrowser(t, app) {
     const context = await browser.newContext({ permissions: ["notifications"] });
     t.after(() => context.close());
     context.setDefaultTimeout(patience);
-    context.on("weberror", (e) => e.error().name === "KalamError" && e.page().url().includes("/shared") || errors.push(e.error().stack));
+    context.on("weberror", (e) => errors.push(e.error().stack));
     await context.exposeFunction("subscribeAtService", app.push.subscribe);
     await context.exposeFunction("unsubscribeAtService", (endpoint) => app.push.subscriptions.delete(endpoint));
     await context.addInitScript(replacePushService);
