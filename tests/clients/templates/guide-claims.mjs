@@ -61,3 +61,22 @@ test("the limits of live queries", async () => {
     await assert.rejects(firstRows(sql, { group }), Error, sql);
   }
 });
+
+test("coins are spent once", async () => {
+  const buyer = server.user("buyer");
+  assert.deepEqual((await buyer.query("CALL buy('hat', 3)")).rows, [{ coins: 10 }]);
+  await assert.rejects(buyer.query("CALL buy('hat', 1)"), { code: "RAISED" });
+});
+
+test("a FILE column holds the id of a file with the same owner", async () => {
+  const file = await server.user("ana").files("app", { group }).upload(new File(["hi"], "a.txt"), { path: "a.txt" });
+  await run("ana", `INSERT INTO cards (title, photo) VALUES ('Logo', '${file.id}')`);
+  const link = await server.user("rita").files("app", { group }).url(file.id);
+  assert.equal(await (await fetch(link)).text(), "hi");
+});
+
+test("a live call shows only the caller's card", async () => {
+  const params = [group, id];
+  assert.deepEqual(await firstRows("CALL my_card($1, $2)", { params }), [{ id, state: "approved" }]);
+  assert.deepEqual((await server.user("eve").query("CALL my_card($1, $2)", params)).rows, []);
+});

@@ -36,7 +36,7 @@ test("the examples of AGENTS.md", async (t) => {
 
   await t.test("load without a warning", () => assert.doesNotMatch(dev.output, /warning/i));
   await t.test("have the right types", () => project.run(0, "node_modules/.bin/tsc"));
-  await t.test("pass their tests", async () => assert.match(await project.run(0, "npm", "test"), /pass 3/));
+  await t.test("pass their tests", async () => assert.match(await project.run(0, "npm", "test"), /pass 1/));
   await t.test("do what the text says", async () => {
     cpSync(join(import.meta.dirname, "guide-claims.mjs"), join(project.dir, "claims.mjs"));
     await project.run(0, process.execPath, "--test", "claims.mjs");
