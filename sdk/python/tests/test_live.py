@@ -76,6 +76,28 @@ async def test_a_live_result_equals_the_query(
     assert "reloading" not in caplog.text or sql == AMBIGUOUS
 
 
+async def test_a_live_call(server: Server, root: Client, user: str, namespace: str) -> None:
+    name = f"{namespace}.latest"
+    select = f"{ALL} WHERE text = wanted ORDER BY id DESC LIMIT 2"
+    root.query(f"CREATE PROCEDURE {name}(wanted TEXT) DO ({select})")
+    root.query(f"GRANT EXECUTE ON PROCEDURE {name} TO user")
+    async with (
+        Relay(server) as relay,
+        server.async_client(user, namespace=namespace) as db,
+        AsyncClient(relay.url, **server.options(user, namespace=namespace)) as relayed,
+        relayed.live("CALL latest($1)", ["a"]) as live,
+    ):
+        assert await live.next(PATIENCE) == []
+        for i in range(1, 7):
+            if i % 2 == 0:
+                relay.cut()
+            await db.query("INSERT INTO messages VALUES (?, 'a'), (?, 'b')", [i, -i])
+            await reach(live, (await db.query("CALL latest('a')")).rows, ordered=True)
+        root.query(f"REVOKE EXECUTE ON PROCEDURE {name} FROM user")
+        with pytest.raises(kalamdb.PermissionDeniedError):
+            await reach(live, [])
+
+
 async def test_appended_text(db: AsyncClient) -> None:
     await db.query("INSERT INTO messages VALUES (1, $1)", ["é" * 500])
     async with db.subscribe(ALL) as events, db.live(ALL) as live:

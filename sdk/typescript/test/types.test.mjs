@@ -171,6 +171,8 @@ const mistakes = [
   "useLive(texts).rows[0]!.who",
   "useList(texts).rows[0]!.who",
   "offline.list(texts, (rows) => rows[0]!.who)",
+  'useLive(call("app.note", ["a", 1])).rows[0]!.who',
+  'db.live(call("app.note", ["a", 1]), (rows) => rows[0]!.who)',
   'call("app.missing")',
   'call("app.note")',
   'call("app.note", ["a"])',
@@ -212,6 +214,8 @@ offline.list(texts, (rows) => rows[0]!.text.length);
 offline.mutate(q.insertInto("notes").values({ text: "a" }));
 offline.mutate(call("app.note", ["a", 1]));
 useLive(texts).rows[0]!.text satisfies string;
+useLive(call("app.note", { words: "a", extra: 1 })).rows[0]!.text satisfies string;
+db.live(call("app.note", ["a", 1]), (rows) => rows[0]!.text.length);
 useList(texts).rows[0]!.text satisfies string;
 useMutation((words: string) => call("app.note", { words, extra: 1 }));
 db.subscribe(texts, (e) => e.type === "snapshot" && e.rows[0]!.text.length);
