@@ -8,6 +8,7 @@
 //   - INSERT ... SELECT MAX(seq) + 1 leaves no duplicate and no gap, over HTTP and MySQL;
 //   - an acknowledged schema change holds on all nodes, and loses no row;
 //   - so does a write to a SHARED table, a REVOKE, and a dropped or replaced procedure;
+//   - no write that relies on IS_MEMBER is committed after that member was removed;
 //   - live queries that resume on other nodes report each change once, in order;
 //   - in the end, all nodes return the same rows and find no damage.
 //
@@ -66,6 +67,9 @@ func hooks(env *harness.Env) harness.Hooks {
 	r := &run{Env: env, began: time.Now()}
 	r.loads = []load{newRegisters(r), newBank(r), newCounters(r), newFeed(r), newClaims(r),
 		newShapes(r), newRights(r), &numbering{run: r}, &tiers{r}}
+	if !env.Has(harness.Release) { // release 0.5 lacks IS_MEMBER
+		r.loads = append(r.loads, newAssignments(r))
+	}
 	return harness.Hooks{SetUp: r.setUp, Work: r.work, Check: r.check}
 }
 
