@@ -194,7 +194,8 @@ test("a live call", async (t) => {
     const { device, start } = await setUp(t);
     const { db, view } = await start();
     await db.logout();
-    await view.shows("");
+    assert.equal((await until(() => view.error, "an error")).code, "AUTH_REQUIRED");
+    assert.deepEqual(view.rows, []);
     await until(() => device.items.size === 0, "an empty device");
   });
 
