@@ -61,6 +61,26 @@ test("the rules", async (t) => {
     assert.deepEqual((await gil.call("thread", [other, conversation])).rows, []);
   });
 
+  await t.test("a message wakes only its own conversation's call", async () => {
+    const plan = await server.rows(`EXPLAIN LIVE CALL support.thread('${group}', ${conversation})`);
+    const { value } = plan.find(({ property }) => property === "woken by");
+    assert.match(value, /support\.conversations with the same id/);
+    assert.match(value, /support\.messages with the same conversation/);
+  });
+
+  await t.test("a live call shows neither notes nor another customer's conversation", async () => {
+    const [db, id] = await newCustomer(), own = [], others = [];
+    const watch = (client, versions) => client.live("CALL thread($1, $2)", (now) => versions.push(now.map(({ text }) => text)), { params: [group, id] });
+    const stops = [watch(db, own), watch(eve, others)];
+    await until(() => own.length > 0 && others.length > 0, "the first results");
+    await rows(ana, "INSERT INTO messages (conversation, internal, text) VALUES ($1, TRUE, 'Note'), ($1, FALSE, 'Reply')", id);
+    await until(() => own.at(-1).length > 0, "the reply");
+    await rows(ana, "DELETE FROM conversations WHERE id = $1", id);
+    await until(() => own.at(-1).length === 0, "an empty result");
+    for (const stop of stops) stop();
+    assert.deepEqual([new Set(own.flat()), others.flat()], [new Set(["Reply"]), []]);
+  });
+
   await t.test("a customer can't write as an agent, nor an agent as a customer", async () => {
     await assert.rejects(rows(gil, "INSERT INTO messages (conversation, text) VALUES ($1, 'Refund')", conversation), { code: "GROUP_NOT_FOUND" });
     for (const [column, value] of [["by_agent", false], ["upload", "a file's id"]]) {
