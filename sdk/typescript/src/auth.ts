@@ -241,7 +241,7 @@ export class Login implements Credentials {
   }
 
   /** Returns a function that switches to the login in a response, unless a later call has been faster. */
-  expect(first?: boolean): (w: WireTokens) => SignupResult {
+  expect(first?: boolean): (w: WireTokens) => SignupResult | Promise<SignupResult> {
     const number = ++this.lastStarted;
     return (w) => ({ ...this.signIn(number, this.tokensOf(w), first), warnings: w.warnings ?? [] });
   }

@@ -3,31 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildSync } from "esbuild";
 import { createClient } from "../dist/index.js";
-import { createOfflineClient, keyValueStore } from "../dist/offline/index.js";
+import { createOfflineClient } from "../dist/offline/index.js";
 import { secureStorage } from "../dist/react-native/index.js";
 import { noBrowser, pages } from "./browser.mjs";
 import { appServer, Device, secret } from "./device.mjs";
+import { cantWrite, hasWrite, isEmpty, phoneOf, queueWrite, storageOf } from "./phone.mjs";
 import { until } from "./server.mjs";
 import { launchBrowser } from "./tabs.mjs";
 
 const unavailable = { code: "STORAGE_UNAVAILABLE" };
-
-/** A storage that fails while `fails(operation, key)` returns true. */
-function storageOf(isAsync = true) {
-  const storage = { items: new Map(), fails: () => false, text: () => [...storage.items.values()].join() };
-  const method = (operation, f) => {
-    const call = (key, value) => {
-      if (storage.fails(operation, key)) throw new Error("the keychain is locked");
-      return f(key, value);
-    };
-    return isAsync ? async (key, value) => call(key, value) : call;
-  };
-  return Object.assign(storage, {
-    getItem: method("get", (key) => storage.items.get(key) ?? null),
-    setItem: method("set", (key, value) => void storage.items.set(key, value)),
-    removeItem: method("remove", (key) => void storage.items.delete(key)),
-  });
-}
 
 const refusesKey = (_, key) => !/^[\w.-]+$/.test(key);
 
@@ -93,6 +77,18 @@ test("a storage that fails", async (t) => {
     });
   }
 
+  await t.test("keeps the user of a page who would be back after a reload", async () => {
+    const storage = storageOf(false);
+    const db = start(storage);
+    await db.login("ana", secret);
+    storage.fails = cantWrite;
+    await assert.rejects(db.login("ben", secret), unavailable);
+    assert.equal((await db.me()).id, "ana");
+
+    const neverSaves = start(Object.assign(storageOf(false), { fails: cantWrite }));
+    for (const user of ["ana", "ben"]) assert.equal((await neverSaves.login(user, secret)).id, user);
+  });
+
   await t.test("is read again on wake, and a waiting live query starts", async (t) => {
     const storage = storageOf();
     await guestIn(storage);
@@ -114,7 +110,8 @@ test("a storage that fails", async (t) => {
     await db.login("ana", secret);
     storage.fails = () => true;
     await db.refresh();
-    await db.login("ben", secret);
+    await db.login("ana", secret);
+    await assert.rejects(db.login("ben", secret), unavailable); // there is no store to record the change of user in
     storage.fails = () => false;
     await until(() => storage.text() === JSON.stringify(tokens), "a timer has saved the tokens");
     storage.fails = () => true;
@@ -203,48 +200,9 @@ test("a logout during which the app is ended is completed by the next start", as
 
 test("a phone whose app is ended", async (t) => {
   const { server } = await setUp(t);
-  const cantWrite = (operation) => operation !== "get";
-  /** A phone with a keychain. `kill` freezes both storages for the running app, and closes it. */
-  const phoneOf = (t) => {
-    const [device, keychain] = [new Device(t, server), storageOf()];
-    const phone = { device, keychain, cleared: [] };
-    phone.start = () => {
-      let isAlive = true;
-      const untilKilled = (storage) => Object.fromEntries(["getItem", "setItem", "removeItem", "getAllKeys"].map((name) =>
-        [name, async (...args) => (isAlive ? storage[name](...args) : assert.fail("the app was ended"))]));
-      const db = device.client({
-        saveLogin: untilKilled(keychain), store: keyValueStore(untilKilled(device.storage)), maxAttempts: 1,
-        onLogout: (user) => (isAlive ? phone.cleared.push(user) : assert.fail("the app was ended")),
-        fetch: (url, init) => (isAlive ? device.fetch(url, init) : Promise.reject(new TypeError("the app was ended"))),
-      });
-      phone.kill = () => {
-        isAlive = false;
-        db.close();
-      };
-      return db;
-    };
-    /** Starts the app again, and returns the id of the first user that it reports. */
-    phone.restart = () => {
-      phone.kill();
-      keychain.fails = () => false;
-      phone.db = phone.start();
-      return new Promise((done) => phone.db.onAuth((user) => done(user?.id)));
-    };
-    phone.db = phone.start();
-    return phone;
-  };
-  /** Leaves a write in the store, which the server never gets. */
-  const queueWrite = async ({ db, device }) => {
-    device.intercept = ({ body }) => (body.includes("INSERT") ? Promise.reject(new TypeError("offline")) : undefined);
-    const write = db.mutate("INSERT INTO m VALUES (1)");
-    write.catch(() => undefined);
-    await write.stored;
-  };
-  const hasWrite = ({ device }) => [...device.items.values()].join().includes("INSERT");
-  const isEmpty = ({ device, keychain }) => until(() => device.items.size + keychain.items.size === 0, "an empty phone");
 
   await t.test("has no guest whose login was not saved", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     const users = [];
     phone.db.onAuth((user) => users.push(user?.id));
     phone.keychain.fails = (operation) => operation === "set";
@@ -257,7 +215,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("is not the previous user again if the next one's login was not saved", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.login("ana", secret);
     await queueWrite(phone);
     phone.keychain.fails = cantWrite;
@@ -271,7 +229,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("stays logged out although the keychain could not be written, and ends the login", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.login("ana", secret);
     const tokens = JSON.parse(phone.keychain.text());
     phone.device.setOnline(false);
@@ -286,7 +244,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("completes a logout after its first write to the device, whichever that is", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.login("ana", secret);
     await queueWrite(phone);
     let kill = phone.kill;
@@ -308,7 +266,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("completes a deletion of the account whose response was lost", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     const { id } = await phone.db.signInAsGuest();
     await queueWrite(phone);
     const { intercept } = phone.device;
@@ -326,7 +284,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("keeps its data if the server gives no reason for refusing the token, like release 0.5", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.signInAsGuest();
     await queueWrite(phone);
     const { intercept, fetch: send } = phone.device;
@@ -347,7 +305,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("loses nothing by a deletion that the server never got, even if the login then ends", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.login("ben", secret);
     await queueWrite(phone);
     phone.device.intercept = () => Promise.reject(new TypeError("offline"));
@@ -363,7 +321,7 @@ test("a phone whose app is ended", async (t) => {
   });
 
   await t.test("forgets a deletion that the server has refused", async (t) => {
-    const phone = phoneOf(t);
+    const phone = phoneOf(t, server);
     await phone.db.login("ben", secret);
     await queueWrite(phone);
     const refusal = { status: "error", error: { code: "PERMISSION_DENIED", message: "not allowed", retryable: false } };

@@ -5,11 +5,14 @@ import { warn } from "../warn.js";
 import type { User, WireTokens } from "../wire.js";
 import { withEviction, type EvictionStep } from "./eviction.js";
 import { GuardedStore, silenceMs } from "./guarded-store.js";
+import { LoginItem } from "./login-item.js";
 import { LogoutRecord, type Deletion } from "./logout-record.js";
 import { PendingLogouts } from "./pending-logouts.js";
 import { SavedLogin } from "./saved-login.js";
 import type { Account, Session } from "./session.js";
 import type { KeyValueStorage, Store } from "./store.js";
+
+type Accept = ReturnType<Login["expect"]>;
 
 /** The parts of the client that a change of the account needs. */
 export interface AccountHost {
@@ -39,12 +42,15 @@ export function storeName(settings: Settings, account: Account): string {
 }
 
 /**
- * Creates and upgrades guests, logs out, and deletes the data of users who have logged out.
+ * Signs in, logs out, and deletes the data of users who have logged out.
  *
  * A phone's app can be ended at any moment, and its keychain fails while it is locked. So a logout is
  * first noted in a LogoutRecord, and its token in PendingLogouts. Only then is the saved login removed
  * and the server told: after either of those, an unrecorded logout would look like a login that has
  * expired, whose unsent writes are kept. A phone reads the record before it uses a saved login.
+ *
+ * A sign-in takes effect only once the next start can't use the login that it replaces. Waiting after the
+ * switch would be too late: the app would already show the new user, and a failure could not be undone.
  */
 export class AccountChanges {
   readonly savedLogin: SavedLogin | undefined;
@@ -56,7 +62,9 @@ export class AccountChanges {
   private recorded: Promise<unknown> | undefined;
   /** The name of the store of the user who has signed in last. */
   private current: string | undefined;
-  private newGuest: Promise<User> | undefined;
+  /** Sign-ins and logouts are numbered as in Login, so that a sign-in that will be refused is not saved. */
+  private lastStarted = 0;
+  private lastApplied = 0;
   /** How many calls of deleteAccount are running. */
   private erasures = 0;
   /** The logout that has followed an erasure whose response was lost. */
@@ -69,26 +77,29 @@ export class AccountChanges {
     if (!storage) return;
     const evicting = withEviction(storage, host.evictionSteps);
     const saved = this.savedLogin = new SavedLogin(evicting, settings, login, {
-      loading: record.loading, recorded: () => this.recorded,
+      loading: record.loading, recorded: () => this.confirmRecorded(),
+      loadCopy: () => record.loadCopy(new LoginItem(storage, `kalamdb-logout-record ${settings.url}`)),
       rejects: (tokens) => this.rejects(tokens), onSaved: () => record.change(() => ({ signedOut: [] })),
     });
     if (isDurable) this.pendingLogouts = new PendingLogouts(evicting, { settings, login, signal, logout: host.endLogin });
     const { onTokens } = settings;
     settings.onTokens = (tokens) => {
-      if (tokens) this.noteTokens(tokens);
+      // Tokens that the server has just issued show that an earlier request has not erased the account.
+      if (tokens && !tokens.refreshId && this.erasures === 0) record.change(() => ({ erasing: undefined }));
       saved.save(tokens);
       return onTokens?.(tokens);
     };
+    // Every sign-in ends with the function from `expect`, and its callers accept a promise.
+    const expect = login.expect.bind(login);
+    login.expect = (first) => this.savingFirst(saved, expect(first));
     if (record.loading) void Promise.all([login.loading, record.loading]).then(() => this.resume());
   }
 
-  /** The store's user is signed in, so nothing of theirs is to be deleted. */
+  /** The store's user is signed in, so nothing of theirs is to be deleted. They stay in `signedOut` until their new login is saved. */
   noteSignIn(name: string): void {
     this.current = name;
-    this.record.change(({ signedOut, deleting, erasing }) => ({
-      signedOut: signedOut.filter((other) => other !== name), deleting: deleting.filter(({ store }) => store !== name),
-      erasing: erasing === name ? name : undefined,
-    }));
+    this.record.change(({ deleting, erasing }) =>
+      ({ deleting: deleting.filter(({ store }) => store !== name), erasing: erasing === name ? name : undefined }));
   }
 
   /** Logs out if the server has erased the account, as it was asked to. Release 0.5 gives no reason, so the data then stays. */
@@ -98,10 +109,15 @@ export class AccountChanges {
     this.erased.catch((thrown) => warn(asError(thrown).message));
   }
 
-  async signInAsGuest(): Promise<User> {
-    const { savedLogin: saved, host: { login } } = this;
-    if (!saved?.isOnPhone) return login.guest();
-    return await login.liveUser() ?? (this.newGuest ??= this.createGuest(saved).finally(() => (this.newGuest = undefined)));
+  /** Like `Login.login`, which does not use `expect`. */
+  async login(user: string, password: string, code: string | undefined): Promise<User> {
+    const { login } = this.host;
+    const accept = login.expect();
+    while (login.loading) await login.loginRead();
+    const guest = login.tokens?.user?.guest ? await login.optionalBearer() : undefined; // for auth.on_sign_in
+    const response = await login.send<WireTokens>("login", { user, password, code }, { repeatable: !code, brief: true, ...guest });
+    await accept(response);
+    return response.user;
   }
 
   /** Calls `request`. If an earlier call has already upgraded the guest, it logs in with the new password. */
@@ -125,6 +141,7 @@ export class AccountChanges {
     const session = host.takeSession();
     const { tokens } = login;
     this.current = undefined;
+    this.lastApplied = ++this.lastStarted;
     let wiped: Promise<void> | undefined;
     if (session) {
       const deletion = { store: storeName(host.settings, session.account), user: session.account.id };
@@ -134,7 +151,7 @@ export class AccountChanges {
     }
     const saveToken = (): Promise<void> | undefined => tokens && pendingLogouts?.add(tokens);
     // A page may be left right after the call, so only a phone waits.
-    const recorded = this.recorded = savedLogin?.isOnPhone ? record.saved.then(saveToken) : Promise.resolve(void saveToken());
+    const recorded = this.recorded = savedLogin?.isOnPhone ? record.confirm().then(saveToken) : Promise.resolve(void saveToken());
     let told: Promise<void> | undefined;
     if (tokens && pendingLogouts) {
       login.tokens = undefined; // so that endLogin sends no request before the logout is recorded
@@ -158,7 +175,10 @@ export class AccountChanges {
     this.erasures++;
     try {
       record.change(() => ({ erasing: this.current }));
-      await record.saved;
+      if (!await record.confirm() && record.hasStore && this.savedLogin?.isOnPhone) {
+        throw new KalamError("STORAGE_UNAVAILABLE",
+          "the account was not deleted, because this device can't be written; unlock it or free some space, and try again");
+      }
       if (epoch !== login.epoch) throw new LoginChanged();
       await request();
     } catch (thrown) {
@@ -171,25 +191,59 @@ export class AccountChanges {
     }
   }
 
-  /** A guest has no other credential, so the client switches to the login only once it is saved. */
-  private async createGuest(saved: SavedLogin): Promise<User> {
-    const { login } = this.host;
-    const { epoch } = login;
-    const accept = login.expect();
-    const guest = new Login({ ...this.host.settings, onTokens: undefined }, undefined);
-    const response = await guest.send<WireTokens>("guest", {});
-    guest.expect()(response);
-    return saved.saveFirst(guest.tokens!, () => epoch === login.epoch, () => accept(response));
+  /** Returns a function like `accept` that first makes the change of the user durable, and rejects if it can't. */
+  private savingFirst(saved: SavedLogin, accept: Accept): Accept {
+    const number = ++this.lastStarted;
+    const isWanted = (): boolean => number > this.lastApplied;
+    return async (response) => {
+      const signIn = (): ReturnType<Accept> => {
+        const result = accept(response);
+        this.lastApplied = Math.max(number, this.lastApplied);
+        return result;
+      };
+      const isGuest = saved.isOnPhone && response.user?.guest; // a guest has no other credential, so theirs must be saved
+      if (!isWanted() || !response.access_token || (!isGuest && this.replacedBy(response.user).length === 0)) return signIn();
+      const parser = new Login({ ...this.host.settings, onTokens: undefined }, undefined);
+      void parser.expect()(response);
+      try {
+        return await saved.saveFirst(parser.tokens!, isWanted, signIn);
+      } catch (thrown) {
+        if (isGuest || !saved.isOnPhone || !isWanted()) throw thrown;
+        return this.recordFirst(response.user, asError(thrown), signIn);
+      }
+    };
   }
 
-  /** Records that new tokens replace those of another user, in case they can't be saved. */
-  private noteTokens(tokens: Tokens): void {
-    const { settings } = this.host;
-    const before = this.savedLogin!.tokens;
-    const replaced = before && storeName(settings, before.user);
-    if (replaced && replaced !== storeName(settings, tokens.user)) this.record.change(({ signedOut }) => ({ signedOut: [...signedOut, replaced] }));
-    // Tokens that the server has just issued show that an earlier request has not erased the account.
-    if (!tokens.refreshId && this.erasures === 0) this.record.change(() => ({ erasing: undefined }));
+  /** Calls `signIn` once the record has the logins that it replaces. Throws `failure` if that can't be saved. */
+  private async recordFirst(user: User, failure: KalamError, signIn: () => ReturnType<Accept>): Promise<SignupResult> {
+    const { record } = this;
+    const unrecorded = (): string[] => this.replacedBy(user).filter((name) => !record.state.signedOut.includes(name));
+    const added: string[] = [];
+    try {
+      do {
+        added.push(...unrecorded());
+        record.change(({ signedOut }) => ({ signedOut: [...signedOut, ...unrecorded()] }));
+        if (!await record.confirm()) throw failure;
+      } while (unrecorded().length > 0); // a login was saved meanwhile
+      return await signIn();
+    } catch (thrown) {
+      const staying = this.host.login.tokens && added.find((name) => name === this.current);
+      record.change(({ signedOut }) => ({ signedOut: signedOut.filter((name) => name !== staying) }));
+      throw thrown;
+    }
+  }
+
+  /** Returns the accounts whose saved login must not be used once `user` has signed in. Their own counts if it has ended. */
+  private replacedBy(user: User): string[] {
+    const { settings, login } = this.host;
+    const valid = login.tokens && storeName(settings, user);
+    return this.savedLogin!.possibleUsers.map((other) => storeName(settings, other)).filter((name) => name !== valid);
+  }
+
+  private async confirmRecorded(): Promise<void> {
+    await Promise.resolve(); // a login that ends because its account is gone is logged out right afterwards
+    await this.recorded;
+    await this.record.confirm();
   }
 
   /** Reports whether a saved login is of a user who is no longer signed in. If so, it is ended on the server. */

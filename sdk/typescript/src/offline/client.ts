@@ -431,7 +431,15 @@ export class OfflineClient extends Client {
    * On a phone it rejects with `STORAGE_UNAVAILABLE`, and nobody is signed in, if the login can't be saved.
    */
   override signInAsGuest(): Promise<User> {
-    return this.accountChanges.signInAsGuest();
+    return super.signInAsGuest();
+  }
+
+  /**
+   * Logs in like {@link Client.login}. As with every sign-in, the user stays the same, and it rejects with
+   * `STORAGE_UNAVAILABLE`, if the device can neither save the new login nor record that the saved one has ended.
+   */
+  override login(user: string, password: string, code?: string): Promise<User> {
+    return this.accountChanges.login(user, password, code);
   }
 
   /** Gives a guest an address and a password. If the response is lost, call it again: it then logs in with them. */

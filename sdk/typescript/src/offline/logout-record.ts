@@ -3,6 +3,7 @@ import { asError } from "../errors.js";
 import type { Lifecycle } from "../lifecycle.js";
 import { warn } from "../warn.js";
 import { withEviction, type EvictionStep } from "./eviction.js";
+import { inTime, type LoginItem } from "./login-item.js";
 import type { KeyValueStorage, Store } from "./store.js";
 
 const key = "logouts";
@@ -29,14 +30,21 @@ const none: Logouts = { signedOut: [], deleting: [] };
 /**
  * Records unfinished logouts in the store that all users of a device share, which also works while the
  * keychain is locked. It has no tokens. Without a store, it lasts only while the app runs.
+ *
+ * While the store can't be written, a phone saves a copy in its keychain. Either storage may then have an
+ * outdated record, so the one with the higher number counts, and an empty record is removed only after the copy.
  */
 export class LogoutRecord {
   state = none;
   /** Set until the first read has ended. It never rejects. */
   loading: Promise<void> | undefined;
-  /** Resolves to whether the store has the latest change. */
+  /** Resolves to whether the device has the latest change. */
   saved: Promise<boolean>;
   private readonly storage: KeyValueStorage | undefined;
+  private number = 0;
+  private copy: LoginItem | undefined;
+  private loadingCopy: Promise<void> | undefined;
+  private mayHaveCopy = false;
   private failures = 0;
 
   constructor(store: Store | undefined, evictionSteps: () => EvictionStep[], private readonly signal: AbortSignal, private readonly lifecycle: Lifecycle) {
@@ -45,6 +53,10 @@ export class LogoutRecord {
     const setItem = (_: string, text?: string): Promise<void> => store.update(key, () => [[key, text]]);
     this.storage = withEviction({ getItem: async () => await store.get(key) as string | undefined, setItem, removeItem: setItem }, evictionSteps);
     this.loading = this.load(this.storage);
+  }
+
+  get hasStore(): boolean {
+    return this.storage !== undefined;
   }
 
   /** Once the record is loaded, this starts its write at once, so that the write precedes the store's later operations. */
@@ -56,30 +68,86 @@ export class LogoutRecord {
     this.saved = this.save();
   }
 
+  /** Like `saved`, but repeats a write that has failed. */
+  async confirm(): Promise<boolean> {
+    return await this.saved || (this.saved = this.save());
+  }
+
+  /** Reads the keychain's copy. Call it once the keychain can be read, and before any change. It never rejects. */
+  loadCopy(copy: LoginItem): Promise<void> | undefined {
+    if (!this.storage) return undefined;
+    this.copy ??= copy;
+    return this.loadingCopy ??= inTime(Promise.resolve(copy.read())).then((text) => {
+      this.mayHaveCopy = Boolean(text);
+      this.adoptIfNewer(text);
+    }).catch((thrown) => {
+      this.mayHaveCopy = true;
+      warn(`this device's keychain can't tell whether a logout is unfinished: ${asError(thrown).message}`);
+    }).then(() => {
+      if (this.mayHaveCopy) this.saved = this.save();
+    });
+  }
+
   private async load(storage: KeyValueStorage): Promise<void> {
     try {
-      const { format, signedOut, deleting, erasing } = JSON.parse(await storage.getItem(key) ?? "{}") as Logouts & { format?: number };
-      if (format === 1) this.state = { signedOut: [...signedOut], deleting: deleting.map(({ store, user }) => ({ store, user })), erasing };
+      this.adoptIfNewer(await storage.getItem(key));
     } catch (thrown) {
       warn(`this device's store can't tell whether a logout is unfinished: ${asError(thrown).message}`);
     }
     this.loading = undefined;
   }
 
+  private adoptIfNewer(text: string | null | undefined): void {
+    const { format, number = 0, signedOut, deleting, erasing } = JSON.parse(text ?? "{}") as Logouts & { format?: number; number?: number };
+    if (format !== 1 || number < this.number) return;
+    this.state = { signedOut: [...signedOut], deleting: deleting.map(({ store, user }) => ({ store, user })), erasing };
+    this.number = number;
+  }
+
   private async save(): Promise<boolean> {
     const { state, storage } = this;
     if (!storage) return false;
+    const number = this.number = Math.max(this.number + 1, Date.now()); // also above that of a record that could not be read
+    const text = JSON.stringify({ format: 1, number, ...state });
+    const isEmpty = state.signedOut.length === 0 && state.deleting.length === 0 && !state.erasing;
     try {
-      const isEmpty = state.signedOut.length === 0 && state.deleting.length === 0 && !state.erasing;
-      await (isEmpty ? storage.removeItem(key) : storage.setItem(key, JSON.stringify({ format: 1, ...state })));
-      this.failures = 0;
+      await (isEmpty && !this.mayHaveCopy ? storage.removeItem(key) : storage.setItem(key, text));
+    } catch (thrown) {
+      this.retryLater(number, thrown);
+      return number === this.number ? this.saveCopy(text) : this.saved;
+    }
+    if (this.mayHaveCopy && number === this.number) void this.removeCopy(number);
+    else this.failures = 0;
+    return true;
+  }
+
+  private async saveCopy(text: string): Promise<boolean> {
+    if (!this.copy) return false;
+    this.mayHaveCopy = true;
+    try {
+      await inTime(this.copy.write(text));
       return true;
     } catch (thrown) {
-      warn(`this device's store can't record a logout: ${asError(thrown).message}`);
-      sleep(retryBackoff.after(++this.failures), this.signal, this.lifecycle).then(() => {
-        if (state === this.state && !this.signal.aborted) this.saved = this.save();
-      }, () => undefined); // the client was closed
+      warn(`this device's keychain can't record a logout: ${asError(thrown).message}`);
       return false;
     }
+  }
+
+  private async removeCopy(number: number): Promise<void> {
+    try {
+      await inTime(this.copy!.write(null));
+    } catch (thrown) {
+      return this.retryLater(number, thrown);
+    }
+    if (number !== this.number) return;
+    this.mayHaveCopy = false;
+    this.saved = this.save(); // removes an empty record
+  }
+
+  private retryLater(number: number, failure: unknown): void {
+    warn(`the record of logouts can't be updated on this device: ${asError(failure).message}`);
+    sleep(retryBackoff.after(++this.failures), this.signal, this.lifecycle).then(() => {
+      if (number === this.number && !this.signal.aborted) this.saved = this.save();
+    }, () => undefined); // the client was closed
   }
 }

@@ -1,9 +1,10 @@
 import type { Login, LoginStorage } from "../auth.js";
 import { Backoff } from "../backoff.js";
-import { asError, KalamError, LoginChanged } from "../errors.js";
+import { asError, KalamError } from "../errors.js";
 import type { Settings, Tokens } from "../options.js";
 import { claimsOf } from "../token-owner.js";
 import { warn } from "../warn.js";
+import type { User } from "../wire.js";
 import { inTime, isPromise, LoginItem } from "./login-item.js";
 import type { KeyValueStorage } from "./store.js";
 
@@ -13,8 +14,10 @@ const retryBackoff = new Backoff(500, 30_000);
 export interface LogoutHistory {
   /** Resolves when the record has been read. */
   loading: Promise<void> | undefined;
+  /** Reads the part of the record that is in the login's storage, once that works. It never rejects. */
+  loadCopy(): Promise<void> | undefined;
   /** Resolves when the last logout is recorded, so that the login may be removed. */
-  recorded(): Promise<unknown> | undefined;
+  recorded(): Promise<unknown>;
   /** Reports whether the login that was found at the start must not be used. */
   rejects(tokens: Tokens): boolean;
   /** Called when the storage has the current login, or none. */
@@ -33,6 +36,8 @@ export class SavedLogin implements LoginStorage {
   readError: KalamError | undefined;
   /** A browser's storages are synchronous. */
   readonly isOnPhone: boolean;
+  /** The users whose login the next start may find. A phone's write may take effect although it fails, or takes too long. */
+  possibleUsers: User[] = [];
   private readonly item: LoginItem;
   /** The text that this tab last read or wrote, or wants to write. */
   private known: string | null = null;
@@ -62,11 +67,6 @@ export class SavedLogin implements LoginStorage {
     login.state = undefined;
     login.loading = new Promise((resolve) => (this.endLoading = resolve));
     void this.load(Promise.resolve(text));
-  }
-
-  /** The tokens that the storage has, or is about to get. */
-  get tokens(): Tokens | undefined {
-    return parseTokens(this.known);
   }
 
   readAgain(): Promise<void> | undefined {
@@ -101,16 +101,19 @@ export class SavedLogin implements LoginStorage {
     this.comparing = this.read(compare, () => tokens && compare(known));
   }
 
-  /** Calls `signIn` once the storage has its tokens. If `isWanted` or anything else fails, the storage gets its earlier text back. */
+  /** Calls `signIn` once the storage has its tokens, or they are no longer wanted. After a failure, the storage gets its earlier text back. */
   async saveFirst<T>(tokens: Tokens, isWanted: () => boolean, signIn: () => T): Promise<T> {
     const refuse = (thrown: unknown): never => {
       throw unavailable("saved", thrown);
     };
-    await this.comparing;
-    await inTime(this.flush()).catch(refuse); // a retry of that write would undo this one
-    if (!isWanted()) throw new LoginChanged();
     try {
-      await inTime(this.item.write(JSON.stringify(tokens))).catch(refuse);
+      let known: string | null;
+      do {
+        await this.comparing;
+        known = this.known;
+        await inTime(this.flush()).catch(refuse); // a retry of that write would undo this one
+        if (isWanted()) await inTime(this.writeItem(JSON.stringify(tokens))).catch(refuse);
+      } while (known !== this.known); // a later write has undone this one
       return signIn();
     } catch (thrown) {
       this.write(this.known);
@@ -121,7 +124,7 @@ export class SavedLogin implements LoginStorage {
   /** Resolves when the storage has the logout. Otherwise the removal is retried, but only while the app runs. */
   async confirmRemoval(): Promise<void> {
     await inTime(this.flush()).catch((thrown) => {
-      throw unavailable("removed", thrown, "unlock the device and keep the app open, or the user is signed in again at its next start");
+      throw unavailable("removed", thrown, "the user is still signed in after a restart, so unlock the device or free some space, and log out again");
     });
   }
 
@@ -159,6 +162,7 @@ export class SavedLogin implements LoginStorage {
       this.retries?.abort();
       const tokens = parseTokens(text ?? null);
       if (tokens && this.history.rejects(tokens)) {
+        this.noteStored(text!);
         this.write(null);
         this.login.adopt(undefined, true);
       } else {
@@ -167,7 +171,12 @@ export class SavedLogin implements LoginStorage {
       }
       endLoading();
     };
-    const reading = this.reading = Promise.resolve(this.history.loading).then(() => inTime(read.then(use))).catch((thrown) => {
+    const useWithHistory = async (): Promise<void> => {
+      const text = await read;
+      await this.history.loadCopy();
+      use(text);
+    };
+    const reading = this.reading = Promise.resolve(this.history.loading).then(() => inTime(useWithHistory())).catch((thrown) => {
       this.reading = undefined;
       if (!this.endLoading) return;
       throw unavailable("read", thrown, "unlock the device and try again; if that never helps, discardSavedLogin() gives it up for good");
@@ -204,10 +213,10 @@ export class SavedLogin implements LoginStorage {
     if (!this.unsaved) return Promise.resolve();
     if (this.writing) return this.writing;
     const recorded = this.isOnPhone && this.known === null && this.history.recorded();
-    const writing = this.writing = recorded ? recorded.then(() => this.item.write(this.known)) : this.item.write(this.known);
+    const writing = this.writing = recorded ? recorded.then(() => this.writeItem(this.known)) : this.writeItem(this.known);
     inTime(writing).then(() => {
       if (writing !== this.writing) return;
-      this.unsaved = false;
+      this.noteStored(this.known);
       this.failures = 0;
       this.retries?.abort();
       this.history.onSaved();
@@ -217,6 +226,18 @@ export class SavedLogin implements LoginStorage {
       this.retryLater(unavailable("saved", thrown));
     });
     return writing;
+  }
+
+  private writeItem(text: string | null): Promise<void> {
+    const user = this.isOnPhone && parseTokens(text)?.user;
+    if (user && !this.possibleUsers.some(({ id, created_at }) => id === user.id && created_at === user.created_at)) this.possibleUsers.push(user);
+    return this.item.write(text);
+  }
+
+  private noteStored(text: string | null): void {
+    const user = parseTokens(text)?.user;
+    this.unsaved = false;
+    this.possibleUsers = user ? [user] : [];
   }
 
   private retryLater(error: Error): void {
@@ -238,7 +259,7 @@ export class SavedLogin implements LoginStorage {
 
   private adopt(text: string | null, first?: boolean): void {
     this.known = text;
-    this.unsaved = false;
+    this.noteStored(text);
     this.login.adopt(parseTokens(text), first);
   }
 }
