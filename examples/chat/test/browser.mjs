@@ -69,6 +69,17 @@ class Page {
     return result.value;
   }
 
+  /** Reloads the page, and waits for the new document. */
+  async reload() {
+    const loadedAt = () => this.run(() => performance.timeOrigin);
+    const before = await loadedAt();
+    await this.send("Page.reload");
+    await until(() => loadedAt().then((now) => now !== before, (error) => {
+      // Chromium fails a call that the navigation interrupts.
+      if (!/navigated|context/.test(error.message)) throw error;
+    }), "the reloaded page");
+  }
+
   text() {
     return this.run(() => document.body?.innerText ?? "");
   }

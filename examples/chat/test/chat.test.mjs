@@ -76,7 +76,7 @@ test("the app does what its tutorial says", { skip: noBrowser }, async (t) => {
   }, `"${text}"`);
   await reaches(" and 10 ");
   assert.ok(seen.size > 5, `${seen.size} pieces are seen`);
-  await ida.send("Page.reload");
+  await ida.reload();
   await ida.sees(" and 12 ");
   const [{ answer: now }] = await server.rows("SELECT answer FROM chat.questions ORDER BY id DESC LIMIT 1", "ida");
   assert.ok(now.length < whole.length, "the answer was whole before the page was there again");

@@ -85,8 +85,7 @@ test("two companies answer their customers", { skip: noBrowser }, async (t) => {
   await say(ben, "Sorry! Here is a return label.", { file: "label.txt" });
   await gil.sees("Here is a return label.");
   await download(gil, "label.txt");
-  await gil.run(() => document.querySelector("#messages").replaceChildren()); // so that only the new page has the text
-  await gil.send("Page.reload");
+  await gil.reload();
   await gil.sees("Here is a return label.");
   await say(gil, "Thanks. This is my receipt.", { file: "receipt.txt" });
   await ana.sees("This is my receipt.\n\nDownload attachment");
