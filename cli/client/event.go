@@ -153,9 +153,32 @@ type frame struct {
 	Append         *Append                      `json:"append"`
 	Code           fault.Code                   `json:"code"`
 	Message        string                       `json:"message"`
+	Retryable      bool                         `json:"retryable"`
 
 	// The fields of typeAppend.
 	Offset int       `json:"offset"`
 	Text   string    `json:"text"`
 	RowSeq *wire.Seq `json:"row_seq"`
+}
+
+// parseFrame decodes a message. One of an unknown type is returned empty if its fields don't fit.
+func parseFrame(data []byte) (f frame, err error) {
+	if err = json.Unmarshal(data, &f); err == nil {
+		return f, nil
+	}
+	var head struct {
+		Type wire.Type `json:"type"`
+	}
+	if json.Unmarshal(data, &head) == nil && head.Type != "" &&
+		!slices.Contains(knownTypes, head.Type) {
+		return frame{}, nil
+	}
+	return f, err
+}
+
+// knownTypes are the types of the messages that the client acts on.
+var knownTypes = []wire.Type{
+	wire.TypeSubscriptionAck, wire.TypeInitialData, wire.TypeChange, typeAppend, wire.TypeProgress,
+	wire.TypeWarning, wire.TypeSchema, wire.TypeResync, wire.TypeUnsubscribed, wire.TypeError,
+	wire.TypeResult, wire.TypeAuthExpiring, wire.TypeAuthError,
 }

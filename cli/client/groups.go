@@ -45,12 +45,16 @@ func (s *Subscription) reachedLocked(f *frame) {
 		s.pending[len(s.pending)-1].cursor = s.cursor
 		return
 	}
-	if group, left := groupOf(f); !left {
-		if s.place.told == nil {
-			s.place.told = make(map[string]clock.Seq)
-		}
-		s.place.told[group] = clock.Seq(f.Seq)
+	group, left := groupOf(f)
+	if left {
+		// From the old cursor, the server may not send the group's rows again. A new one follows.
+		s.cursor, s.place.cursor = 0, ""
+		return
 	}
+	if s.place.told == nil {
+		s.place.told = make(map[string]clock.Seq)
+	}
+	s.place.told[group] = clock.Seq(f.Seq)
 }
 
 // groupOf returns the group whose row a change is about. left says that it is about all of them,

@@ -151,8 +151,21 @@ func worthRetry(err error) bool {
 	case fault.StatementTimeout, fault.Cancelled, fault.AccountLocked:
 		return false
 	}
-	return f.Code.Info().Retryable
+	return isRetryable(f)
 }
+
+// errRetryable is the cause of an error whose code is from a newer server, which allows a retry.
+var errRetryable = errors.New("a retry may succeed")
+
+// markRetryable keeps the server's field retryable where the error's code does not imply it.
+func markRetryable(e *fault.Error, retryable bool) *fault.Error {
+	if retryable && e.Code.Info().Code != e.Code {
+		e.Err = errRetryable
+	}
+	return e
+}
+
+func isRetryable(e *fault.Error) bool { return e.Code.Info().Retryable || e.Err == errRetryable }
 
 // backoff returns the wait after the given failure, counted from 1.
 func (c *Client) backoff(failure int) time.Duration {
@@ -440,7 +453,7 @@ func readAnswer(status int, data []byte, out any) error {
 		}
 	}
 	if failure != nil {
-		return failure.Fault()
+		return markRetryable(failure.Fault(), failure.Retryable)
 	}
 	return nil
 }
@@ -459,6 +472,7 @@ func serverError(data []byte) *wire.Error {
 		body.Error.Code == "" || body.Error.Retryable == nil {
 		return nil
 	}
+	body.Error.Error.Retryable = *body.Error.Retryable
 	return &body.Error.Error
 }
 

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -201,7 +200,7 @@ func (l *live) reconnects(err error) bool {
 	case errors.As(err, &closed):
 		return wire.ParseCloseReason(closed.Reason).Reconnect
 	}
-	return f.Code.Info().Retryable
+	return isRetryable(f)
 }
 
 // serve opens a connection and reads it until it ends.
@@ -236,8 +235,8 @@ func (l *live) serve(ctx context.Context) (opened bool, err error) {
 
 // receive takes one message. An error ends the connection.
 func (l *live) receive(ctx context.Context, data []byte) error {
-	var f frame
-	if err := json.Unmarshal(data, &f); err != nil {
+	f, err := parseFrame(data)
+	if err != nil {
 		return fault.Wrap(fault.Internal, err, "the server sent a message that cannot be parsed")
 	}
 	if f.SubscriptionID != "" || f.Type == wire.TypePong {
@@ -262,7 +261,7 @@ func (l *live) receive(ctx context.Context, data []byte) error {
 		l.renew = true
 		l.wakeUp()
 	case f.Type == wire.TypeAuthError || f.Type == wire.TypeError:
-		return fault.New(f.Code, "%s", f.Message)
+		return markRetryable(fault.New(f.Code, "%s", f.Message), f.Retryable)
 	}
 	return nil
 }

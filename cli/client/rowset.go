@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -211,7 +212,8 @@ func (s *rowset) extend(schema *Schema, key Row, a *Append) error {
 		return errInconsistent
 	}
 	before := text(r.values[i])
-	if len(before) != a.Offset {
+	if a.Offset < 0 || a.Offset > len(before) ||
+		a.Offset < len(before) && !utf8.RuneStart(before[a.Offset]) {
 		return errInconsistent
 	}
 	values := slices.Clone(r.values)      // rows that were handed out stay as they are
@@ -220,7 +222,7 @@ func (s *rowset) extend(schema *Schema, key Row, a *Append) error {
 			values[j] = raw
 		}
 	}
-	values[i] = appendString(nil, before+a.Text)
+	values[i] = appendString(nil, before[:a.Offset]+a.Text)
 	s.rows[at].row = Row{schema: r.schema, values: values}
 	return nil
 }

@@ -78,8 +78,8 @@ func (s *Socket) Query(ctx context.Context, sql string, params ...any) (*Result,
 		if json.Unmarshal(data, &r) == nil && r.ID == q.ID {
 			return r.only()
 		}
-		var f frame
-		if err := json.Unmarshal(data, &f); err != nil || f.Type == wire.TypeResult && r.ID == q.ID {
+		f, err := parseFrame(data)
+		if err != nil || f.Type == wire.TypeResult && r.ID == q.ID {
 			return nil, fault.Wrap(fault.Internal, err, "the server sent an invalid response")
 		}
 		if f.SubscriptionID == "" && (f.Type == wire.TypeError || f.Type == wire.TypeAuthError) {

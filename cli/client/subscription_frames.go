@@ -99,9 +99,10 @@ func (s *Subscription) handleLocked(f *frame) {
 	case wire.TypeResync:
 		s.restartLocked(f.Reason)
 	case wire.TypeUnsubscribed:
-		s.refusedLocked(endCode(f.Reason), endMessage(f.Reason))
+		code := endCode(f.Reason)
+		s.refusedLocked(code, endMessage(f.Reason), code.Info().Retryable)
 	case wire.TypeError:
-		s.refusedLocked(f.Code, f.Message)
+		s.refusedLocked(f.Code, f.Message, f.Retryable || f.Code.Info().Retryable)
 	}
 }
 
@@ -235,6 +236,8 @@ func endCode(reason string) fault.Code {
 	switch reason {
 	case "shutting_down":
 		return fault.ShuttingDown
+	case "moved":
+		return fault.NotLeader
 	case "slow_consumer":
 		return fault.SlowConsumer
 	case "access_revoked":
@@ -246,8 +249,7 @@ func endCode(reason string) fault.Code {
 }
 
 // refusedLocked decides after an error whether to try again.
-func (s *Subscription) refusedLocked(code fault.Code, message string) {
-	known := code.Info().Code == code
+func (s *Subscription) refusedLocked(code fault.Code, message string, retryable bool) {
 	switch {
 	case s.asked && (code == fault.InvalidParameter || code == fault.LiveUnsupportedQuery ||
 		code == fault.Unsupported): // the query itself goes on
@@ -261,14 +263,14 @@ func (s *Subscription) refusedLocked(code fault.Code, message string) {
 		s.dropLocked()
 		s.restartLocked(string(code))
 	case code == fault.SubscriptionLimit && s.patientLocked(),
-		known && code.Info().Retryable && code != fault.SubscriptionLimit:
+		retryable && code != fault.SubscriptionLimit:
 		// Of the limit: other queries of the user end, and the server may not know
 		// yet that a connection is gone, with what was open on it.
 		s.dropLocked()
 		s.failures++
 		s.notBefore = time.Now().Add(s.l.c.backoff(s.failures))
 	default:
-		if !known {
+		if code.Info().Code != code {
 			code = fault.Cancelled
 		}
 		s.dropLocked()
