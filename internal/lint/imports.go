@@ -72,6 +72,7 @@ var owners = []struct{ library, folder string }{
 	{"github.com/gobwas/ws", "server/ws"},
 	{"github.com/gobwas/ws", "server/former"},
 	{"github.com/coder/websocket", "cli/client"},
+	{"github.com/coder/websocket", "tests/conformance"},
 	{"github.com/prometheus/client_golang", "server/metrics"},
 	{"github.com/BurntSushi/toml", "server/config"},
 	{"golang.org/x/crypto/acme", "server/certs"},
