@@ -15,6 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // StoreFile runs statements that write a table of files, which ordinary requests may not do. The
@@ -29,13 +31,22 @@ func (x *Executor) StoreFile(
 func (x *Executor) StoreLabelledFile(ctx context.Context, id session.Identity, label string,
 	statements []Query, beside []command.Write,
 ) (done []Table, err error) {
+	return x.StoreUpload(ctx, id, label, statements, beside, nil)
+}
+
+// StoreUpload is StoreLabelledFile, but fails unless trial is nil or allowed. The trial does not
+// see the upload's own row, which the first statement must write. What its policies have read is
+// validated at the commit, so concurrent uploads can't pass a limit together.
+func (x *Executor) StoreUpload(ctx context.Context, id session.Identity, label string,
+	statements []Query, beside []command.Write, trial *dispatch.Trial,
+) (done []Table, err error) {
 	req := Request{Batch: statements, Atomic: true, Label: label}
 	if len(statements) == 1 {
 		req.SQL, req.Params = statements[0].SQL, statements[0].Params
 		req.Batch, req.Atomic = nil, false
 	}
 	storing := req.internal()
-	storing.Beside = &beside
+	storing.Beside, storing.Trial = &beside, trial
 	err = x.sessions.Run(ctx, id, storing, func(r *dispatch.Result) error {
 		if r.Kind == dialect.Commit {
 			return nil
@@ -50,12 +61,10 @@ func (x *Executor) StoreLabelledFile(ctx context.Context, id session.Identity, l
 // TryWrite plans a write and discards it. It returns the error with which grants, policies or
 // constraints would refuse it. It is for core/files, on the node that leads the shard.
 func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) error {
-	stmts, err := x.sessions.Plans.Parse(q.SQL)
+	r, err := x.newTrialRun(id, dispatch.Query(q))
 	if err != nil {
 		return err
 	}
-	r := &run{x: x, id: id, st: &stmts[0], session: new(transaction.State),
-		req: &dispatch.Request{Params: q.Params}, localOnly: true}
 	r.memory.Open(x.Memory, payerOf(id))
 	defer r.memory.Close()
 	s, err := r.onState(ctx, func(s *reading.State) error {
@@ -69,6 +78,41 @@ func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) e
 		s.Release()
 	}
 	return err
+}
+
+func (x *Executor) newTrialRun(id session.Identity, q dispatch.Query) (*run, error) {
+	stmts, err := x.sessions.Plans.Parse(q.SQL)
+	if err != nil {
+		return nil, err
+	}
+	return &run{x: x, id: id, st: &stmts[0], session: new(transaction.State),
+		req: &dispatch.Request{Params: q.Params}, localOnly: true}, nil
+}
+
+// planTrial plans the request's trial, if any, on the state on which the statement has
+// planned writes. The files that these change are hidden from it.
+func (r *run) planTrial(ctx context.Context, s *reading.State, writes *writeset.Set) error {
+	if r.req.Trial == nil {
+		return nil
+	}
+	trial, err := r.x.newTrialRun(r.req.Trial.ID, r.req.Trial.Query)
+	if err != nil {
+		return err
+	}
+	trial.overlay = new(writeset.Set)
+	for w := range writes.All() {
+		if w.Op != row.Insert && w.Table.ListsFiles() {
+			trial.overlay.Add(writeset.Write{Table: w.Table, User: w.User, Op: row.Delete,
+				PK: w.PK, Payload: w.Payload, Expect: w.Expect, Old: w.Old})
+		}
+	}
+	env := trial.env(s)
+	env.Memory, env.Validated = &r.memory, &r.validated
+	planned, err := r.x.SQL.Run(ctx, trial.st, env)
+	if err != nil {
+		return err
+	}
+	return planned.Rows.Close()
 }
 
 // MayUse returns an error unless id may read, or with write change, the rows of id.Owner() in t.

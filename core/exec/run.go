@@ -622,6 +622,9 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 	}
 	if err == nil && res.Writes != nil {
 		err := cmp.Or(r.checkUnlocked(s.Catalog, res.Writes), r.checkEmptying(res.Writes))
+		if err == nil {
+			err = r.planTrial(ctx, s, res.Writes)
+		}
 		if err != nil {
 			return nil, errors.Join(err, res.Rows.Close())
 		}

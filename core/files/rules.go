@@ -5,13 +5,26 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // A resumable upload inserts a row without a path, and updates it until it is complete. To grants
 // and policies, it is only the write of its final row, as a file that is sent in one request is.
+//
+// That write is tried whenever the upload claims more bytes, and when it finishes. An upload claims
+// its declared size, or else the bytes received so far. For a policy that sums sizes:
+//
+//   - An upload counts once: as NEW in its own trial, and through its row in all other writes.
+//   - The trial commits with the change of the row, so concurrent uploads see each other.
+//   - A refusal deletes the row.
+//
+// Refusing all uploads of unknown size would be simpler, but the Go client sends them by default.
 
 // bookkeeper returns the identity that writes the rows of a caller's upload.
 func bookkeeper(id session.Identity) session.Identity {
@@ -19,60 +32,69 @@ func bookkeeper(id session.Identity) session.Identity {
 	return id
 }
 
-// checkUpload applies the rules of t to an upload that will become file, in place of old if that
-// is not nil.
-func (f *Files) checkUpload(
-	ctx context.Context, id session.Identity, t *ddl.Table, file File, old *File,
-) error {
+// sizeColumn returns the size in an upload's row. An undeclared size is NULL, except in a table
+// with policies, where a sum of sizes must include the bytes received.
+func sizeColumn(t *ddl.Table, u *Upload) value.Value {
+	if u.Size == unknownSize && len(t.Policies()) == 0 {
+		return value.NullValue
+	}
+	return value.NewBigInt(max(u.Size, u.Offset))
+}
+
+// trialOf returns the write of a file by id, or nil if t has no rules.
+func trialOf(
+	id session.Identity, t *ddl.Table, file *File, storage ident.StorageID, replaces bool,
+) *dispatch.Trial {
 	if t.Rules == nil {
 		return nil
 	}
-	if file.ID = f.Gen.ULID(); old != nil { // the upload's own row may have the real id
-		file.ID, file.Created = old.ID, old.Created
-	}
-	return f.Exec.TryWrite(ctx, id,
-		exec.Query{SQL: statementFor(t, old != nil), Params: rowOf(&file, "")})
+	return &dispatch.Trial{ID: id,
+		Query: dispatch.Query{SQL: statementFor(t, replaces), Params: rowOf(file, storage)}}
 }
 
-// checkUnfinished applies the rules of t to an upload whose content is incomplete.
-//
-// An upload of unknown size passes if the file could still be accepted. So it is tried with the
-// bytes received so far, at least one, and for rules that set a minimum, with each double of that.
-func (f *Files) checkUnfinished(
-	ctx context.Context, id session.Identity, t *ddl.Table, u *Upload,
-) error {
+// trialOfUnfinished is trialOf for a draft's upload, with the bytes that it claims. It returns nil
+// for a draft that is not an upload.
+func (f *Files) trialOfUnfinished(
+	ctx context.Context, id session.Identity, t *ddl.Table, d *draft,
+) (*dispatch.Trial, error) {
+	u := d.Upload
 	if t.Rules == nil || u == nil {
-		return nil
+		return nil, nil
 	}
 	old, err := f.row(ctx, id, u.Namespace, "path = $1", u.Path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	now := f.Now().UTC()
-	file := File{Path: u.Path, Name: nameOf(u.Path), Type: u.Type, Size: u.Size, Created: now,
-		Updated: now, Metadata: u.Metadata}
-	if u.Size != unknownSize {
-		return f.checkUpload(ctx, id, t, file, old)
+	file := File{ID: d.ID, Path: u.Path, Name: nameOf(u.Path), Type: u.Type,
+		Size: max(u.Size, u.Offset), Created: now, Updated: now, Metadata: u.Metadata}
+	if old != nil {
+		file.ID, file.Created = old.ID, old.Created
 	}
-	file.Size = max(u.Offset, 1)
-	refusal := f.checkUpload(ctx, id, t, file, old)
-	for fault.Is(refusal, fault.PermissionDenied) && file.Size < f.limits.Size {
-		file.Size += min(file.Size, f.limits.Size-file.Size)
-		if err := f.checkUpload(ctx, id, t, file, old); !fault.Is(err, fault.PermissionDenied) {
-			return err
-		}
-	}
-	return refusal
+	return trialOf(id, t, &file, d.Storage, old != nil), nil
 }
 
-// checkProgress applies the rules of t to an upload that began without a size, before a piece or
-// the size is recorded. A refusal ends the upload, which frees its quota and has its pieces swept.
-func (f *Files) checkProgress(
+// checkBeginning refuses an upload before its draft is stored, so that a refusal costs no write.
+func (f *Files) checkBeginning(
 	ctx context.Context, id session.Identity, t *ddl.Table, d *draft,
 ) error {
-	err := f.checkUnfinished(ctx, id, t, d.Upload)
+	trial, err := f.trialOfUnfinished(ctx, id, t, d)
+	if trial == nil {
+		return err
+	}
+	err = f.Exec.TryWrite(ctx, id, exec.Query(trial.Query))
+	if fault.Is(err, fault.PermissionDenied) && d.Upload.Size == unknownSize {
+		return fault.New(fault.PermissionDenied, "%s; if a policy needs a size above 0, send "+
+			"Upload-Length", detail.MessageOf(err))
+	}
+	return err
+}
+
+// endIfRefused returns err. If that is a refusal by the rules, it first ends the upload, which
+// frees its quota and has its pieces swept.
+func (f *Files) endIfRefused(ctx context.Context, owner ident.UserID, d *draft, err error) error {
 	if fault.Is(err, fault.PermissionDenied) {
-		return cmp.Or(f.deleteUpload(ctx, id.Owner(), d), err)
+		return cmp.Or(f.deleteUpload(ctx, owner, d), err)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
@@ -104,12 +105,12 @@ func (f *Files) beginHere(
 	if err := f.Exec.MayUse(b.Who, t, true); err != nil {
 		return err
 	}
-	if err := f.checkUnfinished(ctx, b.Who, t, b.Upload); err != nil {
-		return err
-	}
 	d := draft{ID: f.Gen.ULID(), Until: f.Now().UTC().Add(draftTime), Upload: b.Upload,
 		Reserved: b.Size}
 	if d.Storage, err = f.Storages.For(t, owner); err != nil {
+		return err
+	}
+	if err := f.checkBeginning(ctx, b.Who, t, &d); err != nil {
 		return err
 	}
 	if d.Storage == ident.LocalStorage {
@@ -142,7 +143,7 @@ func (f *Files) beginHere(
 		admit = quota.Exempt(ctx)
 	}
 	if err := f.charged(admit, owner, b.Size, func() error {
-		return f.putDraft(ctx, s, b.Who, &d)
+		return f.putDraft(ctx, s, b.Who, t, &d)
 	}); err != nil {
 		return err
 	}
@@ -151,14 +152,14 @@ func (f *Files) beginHere(
 
 // putDraft stores a new draft, and the row of an upload.
 func (f *Files) putDraft(
-	ctx context.Context, s ident.ShardID, id session.Identity, d *draft,
+	ctx context.Context, s ident.ShardID, id session.Identity, t *ddl.Table, d *draft,
 ) error {
 	err := f.On(s).Put(ctx, catalog.KeptUploads.Of(id.Owner()), d.ID, d, 0)
 	if err != nil || d.Upload == nil {
 		return err
 	}
-	err = f.listUpload(ctx, id, d)
-	if fault.Is(err, fault.QuotaExceeded) {
+	err = system.Retry(ctx, func() error { return f.listUpload(ctx, id, t, d) })
+	if fault.Is(err, fault.QuotaExceeded) || fault.Is(err, fault.PermissionDenied) {
 		return cmp.Or(f.giveUp(ctx, s, id.Owner(), d.ID), err)
 	}
 	return err
@@ -487,13 +488,11 @@ func (f *Files) tryStore(ctx context.Context, s ident.ShardID, t *ddl.Table, c *
 			Params: []value.Value{value.NewText(c.Draft)}}, row}
 	}
 	writer := c.Who
+	var trial *dispatch.Trial
 	if c.Ended != nil {
-		if err := f.checkUpload(ctx, c.Who, t, file, old); err != nil {
-			return Stored{}, err
-		}
-		writer = bookkeeper(writer)
+		writer, trial = bookkeeper(c.Who), trialOf(c.Who, t, &file, in, old != nil)
 	}
-	done, err := f.Exec.StoreLabelledFile(ctx, writer, c.Label, statements, system.Planned(beside))
+	done, err := f.Exec.StoreUpload(ctx, writer, c.Label, statements, system.Planned(beside), trial)
 	for i := range done {
 		if err == nil && done[i].Affected == 0 {
 			err = fault.New(fault.TransactionConflict,

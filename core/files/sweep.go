@@ -185,6 +185,8 @@ func (f *Files) giveUp(ctx context.Context, s ident.ShardID, owner ident.UserID,
 	var released int64
 	if d.Upload == nil { // an upload is released with its row
 		released = d.charge(now)
+	} else {
+		d.Parts = nil // so that the sweep also finds a piece that was stored and then refused
 	}
 	return f.charged(ctx, owner, -released, func() error {
 		return f.On(s).Put(ctx, uploads, id, dead(id, d.objects, now), seq)

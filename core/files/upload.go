@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -87,21 +88,23 @@ func (b *body) resume(u *Upload) error {
 }
 
 // listUpload makes the row of an upload.
-func (f *Files) listUpload(ctx context.Context, id session.Identity, d *draft) error {
+func (f *Files) listUpload(ctx context.Context, id session.Identity, t *ddl.Table, d *draft) error {
 	u := d.Upload
-	metadata, size := value.NullValue, value.NullValue
+	metadata := value.NullValue
 	if u.Metadata != nil {
 		metadata = value.NewString(value.JSON, string(u.Metadata))
 	}
-	if u.Size != unknownSize {
-		size = value.NewBigInt(u.Size)
+	trial, err := f.trialOfUnfinished(ctx, id, t, d)
+	if err != nil {
+		return err
 	}
-	_, err := f.Exec.StoreFile(ctx, bookkeeper(id), []exec.Query{{
+	_, err = f.Exec.StoreUpload(ctx, bookkeeper(id), "", []exec.Query{{
 		SQL: "INSERT INTO " + tableOf(u.Namespace) + " (id, name, content_type, size, uploaded, " +
 			"storage, created_at, updated_at, metadata) VALUES ($1, $2, $3, $4, 0, $5, $6, $6, $7)",
 		Params: []value.Value{value.NewText(u.ID), value.NewText(nameOf(u.Path)), value.NewText(u.Type),
-			size, value.NewText(string(d.Storage)), value.NewTimestamp(f.Now().UTC()), metadata},
-	}}, nil)
+			sizeColumn(t, u), value.NewText(string(d.Storage)), value.NewTimestamp(f.Now().UTC()),
+			metadata},
+	}}, nil, trial)
 	return err
 }
 
@@ -213,7 +216,7 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 		d.Upload = u
 		return d, nil
 	case a.End != "":
-		return d, f.finish(ctx, s, a, &d)
+		return d, f.endIfRefused(ctx, a.Who.Owner(), &d, f.finish(ctx, s, a, &d))
 	case a.Offset == unknownSize && !declares:
 		return d, nil
 	case declares && u.Size != unknownSize && u.Size != a.Size:
@@ -230,19 +233,16 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 		u.Offset, u.Sum = u.Offset+a.Part.Size, a.Sum
 		d.Parts = append(d.Parts, a.Part)
 	}
-	if sizeWasUnknown {
-		if err := f.checkProgress(ctx, a.Who, t, &d); err != nil {
-			return draft{}, err
-		}
-	}
-	return d, f.charged(ctx, a.Who.Owner(), d.charge(f.Now())-before, func() error {
-		return f.saveUpload(ctx, a.Who, &d, seq)
+	err = f.charged(ctx, a.Who.Owner(), d.charge(f.Now())-before, func() error {
+		return f.saveUpload(ctx, a.Who, t, &d, seq, sizeWasUnknown)
 	})
+	return d, f.endIfRefused(ctx, a.Who.Owner(), &d, err)
 }
 
 // saveUpload writes an upload's progress to its draft, which has the given seq, and to its row.
-func (f *Files) saveUpload(
-	ctx context.Context, id session.Identity, d *draft, seq clock.Seq,
+// If the upload claims more bytes than before, it must pass the rules of t again.
+func (f *Files) saveUpload(ctx context.Context, id session.Identity, t *ddl.Table, d *draft,
+	seq clock.Seq, claimsMore bool,
 ) error {
 	u, now := d.Upload, f.Now().UTC()
 	d.Until = now.Add(uploadTime)
@@ -250,16 +250,18 @@ func (f *Files) saveUpload(
 	if err != nil {
 		return err
 	}
-	size := value.NullValue
-	if u.Size != unknownSize {
-		size = value.NewBigInt(u.Size)
+	var trial *dispatch.Trial
+	if claimsMore {
+		if trial, err = f.trialOfUnfinished(ctx, id, t, d); err != nil {
+			return err
+		}
 	}
-	done, err := f.Exec.StoreFile(ctx, bookkeeper(id), []exec.Query{{
+	done, err := f.Exec.StoreUpload(ctx, bookkeeper(id), "", []exec.Query{{
 		SQL: "UPDATE " + tableOf(u.Namespace) + " SET uploaded = $2, size = $3, updated_at = $4 " +
 			"WHERE id = $1",
-		Params: []value.Value{value.NewText(d.ID), value.NewBigInt(u.Offset), size,
+		Params: []value.Value{value.NewText(d.ID), value.NewBigInt(u.Offset), sizeColumn(t, u),
 			value.NewTimestamp(now)},
-	}}, system.Planned([]writeset.Write{put}))
+	}}, system.Planned([]writeset.Write{put}), trial)
 	if err == nil && done[0].Affected == 0 {
 		err = errUpload
 	}

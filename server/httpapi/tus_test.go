@@ -108,7 +108,7 @@ func TestUploads_policyOnDeferredLength(t *testing.T) {
 	t.Parallel()
 	s := servertest.WithMessages(t)
 	s.MustSQL(t, servertest.Root(),
-		"CREATE POLICY sized ON chat.user_files FOR INSERT CHECK (path LIKE 'ok/%' AND NEW.size > 2 AND NEW.size < 10)")
+		"CREATE POLICY sized ON chat.user_files FOR INSERT CHECK (path LIKE 'ok/%' AND NEW.size < 10)")
 	begin := func(path string, status int) string {
 		t.Helper()
 		return tus(t, s, "POST", wire.PathUploads, "", status, "Upload-Defer-Length", "1",
@@ -131,6 +131,19 @@ func TestUploads_policyOnDeferredLength(t *testing.T) {
 	if got := fmt.Sprint(rows[0].Rows); got != "[[ok/fits 9]]" {
 		t.Errorf("the files are %s", got)
 	}
+}
+
+func TestUploads_policyWithMinimumNeedsLength(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t)
+	s.MustSQL(t, servertest.Root(), "CREATE POLICY sized ON chat.user_files FOR INSERT CHECK (NEW.size > 2)")
+	metadata := tusMetadata("namespace", "chat", "path", "a")
+	res, answer := s.Do(t, "POST", wire.PathUploads, strings.NewReader(""), user("alice"), servertest.With("Tus-Resumable", "1.0.0"),
+		servertest.With("Upload-Defer-Length", "1"), servertest.With("Upload-Metadata", metadata))
+	if res.StatusCode != 403 || !strings.Contains(string(answer), "send Upload-Length") {
+		t.Errorf("an upload of deferred length: %s %s", res.Status, answer)
+	}
+	tus(t, s, "POST", wire.PathUploads, "abc", 201, "Upload-Length", "3", "Upload-Metadata", metadata)
 }
 
 func TestFiles_longTypeOrName(t *testing.T) {

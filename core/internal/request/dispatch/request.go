@@ -21,6 +21,12 @@ type Query struct {
 	Params []value.Value
 }
 
+// Trial is a write that is planned but never stored, to apply the grants and policies of ID.
+type Trial struct {
+	ID session.Identity
+	Query
+}
+
 // Request is an exec.Request, which documents the fields that they share.
 type Request struct {
 	SQL       string
@@ -49,6 +55,8 @@ type Request struct {
 	Group ident.GroupID
 	// Beside is not nil if the request may write a table of files. It is written with those rows.
 	Beside *[]command.Write
+	// Trial, if not nil, is planned with the first statement, and must be allowed. It needs Beside.
+	Trial *Trial
 	// Step is not nil if the request is a step of the job that writes to ns.*.t.
 	Step *bulk.Step
 
@@ -130,6 +138,9 @@ func (req *Request) of(i int) *Request {
 		return req
 	}
 	own := *req
+	if req.number(i) > 1 {
+		own.Trial = nil
+	}
 	if own.Params = nil; !req.isEnclosed() {
 		own.Params = req.Batch[i].Params
 	} else if i > 0 && i <= len(req.Batch) {

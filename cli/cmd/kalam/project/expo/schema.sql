@@ -32,12 +32,12 @@ CREATE POLICY own_photo ON messages FOR INSERT
   CHECK (NOT EXISTS (SELECT 1 FROM user_files WHERE id = NEW.photo AND created_by <> CURRENT_USER()));
 
 -- In a day, a member can add 1,000 messages and 200 files of 50 MB in all to a room. So one member
--- needs weeks to fill the room's quota. An upload of unknown length starts with size 0, and is refused.
+-- needs weeks to fill the room's quota. Unfinished uploads count too.
 CREATE POLICY daily_messages ON messages FOR INSERT CHECK (
   (SELECT COUNT(*) FROM messages WHERE sender = CURRENT_USER() AND sent_at > NOW() - INTERVAL 1 DAY) < 1000
 );
 CREATE POLICY daily_files ON user_files FOR INSERT CHECK (
-  NEW.size > 0 AND (SELECT COUNT(*) < 200 AND COALESCE(SUM(size), 0) + NEW.size <= 50000000 FROM user_files
+  (SELECT COUNT(*) < 200 AND COALESCE(SUM(size), 0) + NEW.size <= 50000000 FROM user_files
     WHERE created_by = CURRENT_USER() AND created_at > NOW() - INTERVAL 1 DAY)
 );
 

@@ -60,7 +60,7 @@ CREATE POLICY `daily_messages` ON `app`.`messages` FOR INSERT TO user, reader, w
 CREATE POLICY `own_photo` ON `app`.`messages` FOR INSERT TO user, reader, writer, admin CHECK (NOT EXISTS (SELECT 1 FROM user_files WHERE id = NEW.photo AND created_by <> CURRENT_USER()));
 REVOKE UPDATE ON `app`.`user_files` FROM admin;
 REVOKE UPDATE, DELETE ON `app`.`user_files` FROM writer;
-CREATE POLICY `daily_files` ON `app`.`user_files` FOR INSERT TO user, reader, writer, admin CHECK (NEW.size > 0 AND (SELECT COUNT(*) < 200 AND COALESCE(SUM(size), 0) + NEW.size <= 50000000 FROM user_files WHERE created_by = CURRENT_USER() AND created_at > NOW() - INTERVAL 1 DAY));
+CREATE POLICY `daily_files` ON `app`.`user_files` FOR INSERT TO user, reader, writer, admin CHECK ((SELECT COUNT(*) < 200 AND COALESCE(SUM(size), 0) + NEW.size <= 50000000 FROM user_files WHERE created_by = CURRENT_USER() AND created_at > NOW() - INTERVAL 1 DAY));
 REVOKE SELECT ON `app`.`reported_photos` FROM reader, writer, admin;
 REVOKE INSERT, UPDATE, DELETE ON `app`.`reported_photos` FROM writer, admin;
 REVOKE INSERT, UPDATE, DELETE ON `app`.`reports` FROM user;

@@ -72,7 +72,8 @@ test("a member can add only so much in a day", async () => {
   const put = (user: string, path: string, size: number) => server.user(user).files("app", { group }).put(path, new Blob([new Uint8Array(size)]));
   await put("eve", "large", 49_000_000);
   await assert.rejects(put("eve", "more", 2_000_000), /daily_files/);
-  await assert.rejects(put("eve", "empty", 0), /daily_files/);
+  await put("eve", "rest", 1_000_000);
+  await assert.rejects(put("eve", "byte", 1), /daily_files/);
   await put("ben", "other", 2_000_000);
 });
 
