@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -201,4 +202,22 @@ func TestUploadPolicy_concurrentUploads(t *testing.T) {
 	}
 	running.Wait()
 	a.Want(member("writer"), "5 50", "SELECT COUNT(*), SUM(size) FROM app.user_files")
+}
+
+func TestUploadPolicy_concurrentUploadsWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	a := openAllowance(t)
+	a.Run(dba, "CREATE SHARED TABLE app.plans (id INT PRIMARY KEY, bytes INT); INSERT INTO app.plans VALUES (1, 2)")
+	a.Run(dba, "CREATE POLICY planned ON app.user_files FOR INSERT CHECK (NEW.size <= (SELECT MAX(bytes) FROM plans))")
+	var running sync.WaitGroup
+	for i := range 25 {
+		running.Go(func() {
+			id, err := a.begin(strconv.Itoa(i), deferredSize)
+			if err := errors.Join(err, a.send(id, 0, 2), a.declare(id, 2), a.finish(id)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	running.Wait()
+	a.holds("25 25 50")
 }

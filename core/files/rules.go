@@ -10,8 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // A resumable upload inserts a row without a path, and updates it until it is complete. To grants
@@ -72,6 +74,25 @@ func (f *Files) trialOfUnfinished(
 		file.ID, file.Created = old.ID, old.Created
 	}
 	return trialOf(id, t, &file, d.Storage, old != nil), nil
+}
+
+// rowsKey stands in for a content's sum in Files.alone, to queue the writes of uploads' rows.
+const rowsKey = "upload rows"
+
+// writeUpload writes the row of an upload by id, unless trial is refused. In a table with policies,
+// an owner's uploads take turns. Otherwise each would invalidate the reads of the others' trials,
+// and some would run out of retries.
+func (f *Files) writeUpload(ctx context.Context, id session.Identity, t *ddl.Table,
+	statements []exec.Query, beside []writeset.Write, trial *dispatch.Trial,
+) ([]exec.Table, error) {
+	if len(t.Policies()) > 0 {
+		leave, err := f.alone(ctx, id.Owner(), rowsKey)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
+	}
+	return f.Exec.StoreUpload(ctx, bookkeeper(id), "", statements, system.Planned(beside), trial)
 }
 
 // checkBeginning refuses an upload before its draft is stored, so that a refusal costs no write.

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
-	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
@@ -487,12 +486,13 @@ func (f *Files) tryStore(ctx context.Context, s ident.ShardID, t *ddl.Table, c *
 		statements = []exec.Query{{SQL: "DELETE FROM " + tableOf(t.Namespace) + " WHERE id = $1",
 			Params: []value.Value{value.NewText(c.Draft)}}, row}
 	}
-	writer := c.Who
-	var trial *dispatch.Trial
+	var done []exec.Table
 	if c.Ended != nil {
-		writer, trial = bookkeeper(c.Who), trialOf(c.Who, t, &file, in, old != nil)
+		trial := trialOf(c.Who, t, &file, in, old != nil)
+		done, err = f.writeUpload(ctx, c.Who, t, statements, beside, trial)
+	} else {
+		done, err = f.Exec.StoreLabelledFile(ctx, c.Who, c.Label, statements, system.Planned(beside))
 	}
-	done, err := f.Exec.StoreUpload(ctx, writer, c.Label, statements, system.Planned(beside), trial)
 	for i := range done {
 		if err == nil && done[i].Affected == 0 {
 			err = fault.New(fault.TransactionConflict,

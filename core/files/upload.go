@@ -98,7 +98,7 @@ func (f *Files) listUpload(ctx context.Context, id session.Identity, t *ddl.Tabl
 	if err != nil {
 		return err
 	}
-	_, err = f.Exec.StoreUpload(ctx, bookkeeper(id), "", []exec.Query{{
+	_, err = f.writeUpload(ctx, id, t, []exec.Query{{
 		SQL: "INSERT INTO " + tableOf(u.Namespace) + " (id, name, content_type, size, uploaded, " +
 			"storage, created_at, updated_at, metadata) VALUES ($1, $2, $3, $4, 0, $5, $6, $6, $7)",
 		Params: []value.Value{value.NewText(u.ID), value.NewText(nameOf(u.Path)), value.NewText(u.Type),
@@ -256,12 +256,12 @@ func (f *Files) saveUpload(ctx context.Context, id session.Identity, t *ddl.Tabl
 			return err
 		}
 	}
-	done, err := f.Exec.StoreUpload(ctx, bookkeeper(id), "", []exec.Query{{
+	done, err := f.writeUpload(ctx, id, t, []exec.Query{{
 		SQL: "UPDATE " + tableOf(u.Namespace) + " SET uploaded = $2, size = $3, updated_at = $4 " +
 			"WHERE id = $1",
 		Params: []value.Value{value.NewText(d.ID), value.NewBigInt(u.Offset), sizeColumn(t, u),
 			value.NewTimestamp(now)},
-	}}, system.Planned([]writeset.Write{put}), trial)
+	}}, []writeset.Write{put}, trial)
 	if err == nil && done[0].Affected == 0 {
 		err = errUpload
 	}
