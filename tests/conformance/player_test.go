@@ -29,6 +29,9 @@ type player struct {
 	notBefore  time.Time         // from Retry-After
 }
 
+// timerSlack is how early a client's timer may fire. JavaScript's count whole milliseconds.
+const timerSlack = 10 * time.Millisecond
+
 // liveQuery is the state of a live query, which the scenario names by the id of its command.
 type liveQuery struct {
 	ordered bool
@@ -107,7 +110,7 @@ func (p *player) act(ctx context.Context, s step) error {
 			p.token = token
 		}
 		seconds := integer(field[any](s.Response, "headers", "Retry-After"))
-		p.notBefore = time.Now().Add(time.Duration(seconds) * time.Second)
+		p.notBefore = time.Now().Add(time.Duration(seconds)*time.Second - timerSlack)
 		p.reply <- s.Response
 	case s.Fault != "":
 		p.note("fault", s.Fault)

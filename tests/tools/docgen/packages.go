@@ -75,7 +75,7 @@ var subjects = map[string][]subject{
 		{"One server, from outside", "e2e"},
 		{"Clusters and faults", "system"},
 		{"SQL", "sql"},
-		{"Other programs", "clients"},
+		{"Other programs", "clients conformance"},
 		{"Releases", "release"},
 		{"Benchmarks and tools", "bench tools"},
 	},
