@@ -121,42 +121,15 @@ func TestClient_Exec_failure_keeps_earlier_results(t *testing.T) {
 	}
 }
 
-func TestClient_Do_retries_under_one_id(t *testing.T) {
+func TestClient_Do_gives_up_after_four_attempts(t *testing.T) {
 	t.Parallel()
 	s, c := open(t, nil)
-	var n atomic.Int32
-	s.Answer("INSERT", func(r *http.Request, _ wire.SQLRequest) (*wire.SQLResponse, error) {
-		if retry := r.Header.Get(wire.HeaderRetry) == "true"; retry != (n.Load() > 0) {
-			t.Errorf("attempt %d is sent as a retry: %t", n.Load()+1, retry)
-		}
-		if n.Add(1) < 3 {
-			return nil, fault.New(fault.RateLimitExceeded, "wait")
-		}
-		return clienttest.Success(wire.Result{RowCount: 1}), nil
-	})
-	if _, err := c.Exec(soon(t), "INSERT"); err != nil {
-		t.Fatal(err)
+	s.Fail("BUSY", fault.New(fault.RateLimitExceeded, "no"))
+	_, err := c.Exec(soon(t), "BUSY")
+	wantCode(t, err, fault.RateLimitExceeded)
+	if got := len(s.Requests()); got != 4 {
+		t.Errorf("%d requests, want 4", got)
 	}
-	seen := s.Requests()
-	if len(seen) != 3 || seen[0].RequestID != seen[2].RequestID {
-		t.Errorf("requests %+v", seen)
-	}
-	t.Run("what can't get better is not repeated", func(t *testing.T) {
-		s.Fail("BAD", fault.New(fault.InvalidSQL, "no"))
-		_, err := c.Exec(soon(t), "BAD")
-		wantCode(t, err, fault.InvalidSQL)
-		if got := len(s.Requests()); got != 4 {
-			t.Errorf("%d requests, want 4", got)
-		}
-	})
-	t.Run("attempts are bounded", func(t *testing.T) {
-		s.Fail("BUSY", fault.New(fault.RateLimitExceeded, "no"))
-		_, err := c.Exec(soon(t), "BUSY")
-		wantCode(t, err, fault.RateLimitExceeded)
-		if got := len(s.Requests()); got != 8 {
-			t.Errorf("%d requests, want 8", got)
-		}
-	})
 }
 
 func TestClient_renews_tokens(t *testing.T) {

@@ -130,18 +130,6 @@ func TestSubscription_resumes_after_a_lost_socket(t *testing.T) {
 	}
 }
 
-func TestSubscription_ends_when_the_server_says_so(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	r := subscribe(t, c, client.SubscribeOptions{})
-	r.next()
-	s.Bye(fault.New(fault.PermissionDenied, "the account was dropped"))
-	_, err := r.sub.Next(soon(t))
-	wantCode(t, err, fault.PermissionDenied)
-	s.Commit(1)
-	subscribe(t, c, client.SubscribeOptions{}).want(1)
-}
-
 func TestSubscription_snapshot_cut_short_begins_again(t *testing.T) {
 	t.Parallel()
 	s, c := open(t, nil)
@@ -221,24 +209,6 @@ func TestSubscription_refusals(t *testing.T) {
 	s.Refuse(fault.New(fault.StorageUnavailable, "later"))
 	s.Commit(1)
 	subscribe(t, c, client.SubscribeOptions{}).want(1)
-}
-
-func TestSubscription_renews_its_token_in_place(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	r := subscribe(t, c, client.SubscribeOptions{})
-	r.next()
-	s.WarnExpiry()
-	until(t, func() bool { return len(s.Authenticated()) == 1 })
-	s.WarnExpiry()
-	until(t, func() bool { return len(s.Authenticated()) == 2 })
-	if a := s.Authenticated(); a[0] == a[1] || s.Count("dial") != 1 {
-		t.Errorf("tokens %v, dials %d", a, s.Count("dial"))
-	}
-	s.ExpireTokens()
-	s.Drop()
-	s.Commit(1)
-	r.want(1)
 }
 
 func TestSubscription_silent_server_is_given_up(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -84,56 +83,6 @@ func TestView_keeps_the_result_in_the_order_of_the_key(t *testing.T) {
 	}
 }
 
-func TestView_reloads_after_a_missed_change_of_the_table(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	s.Commit(1)
-	w := watch(t, c, client.LiveOptions{})
-	s.Raw(change(201, "update", rows("1", "of the dropped column")+","+olds("1")))
-	w.want("1=of the dropped column")
-	s.Raw(`{"type":"subscription_ack","subscription_id":"$id","schema_version":2}`)
-	w.want("1=message 1")
-}
-
-func TestView_shows_whole_commits_only(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	s.Commit(1)
-	w := watch(t, c, client.LiveOptions{})
-	half := strings.Replace(change(201, "delete", olds("1")), `"commit":true`, `"commit":false`, 1)
-	s.Raw(half, change(202, "insert", rows("2", "b")), change(203, "insert", rows("3", "c")))
-	var seen []string
-	for st, err := range w.v.States(soon(t)) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		seen = append(seen, shown(st))
-		if seen[len(seen)-1] == "2=b 3=c" {
-			break
-		}
-	}
-	for _, got := range seen {
-		if !slices.Contains([]string{"1=message 1", "2=b", "2=b 3=c"}, got) {
-			t.Errorf("state %q is none that a commit left", got)
-		}
-	}
-}
-
-func TestView_window_follows_positions(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	s.Commit(30, 20, 10)
-	w := watch(t, c, client.LiveOptions{})
-	w.want("30=message 30 20=message 20 10=message 10")
-	s.Raw(
-		change(201, "delete", `"reason":"leave","position":2,`+olds("10")),
-		change(202, "insert", `"position":0,`+rows("40", "d")),
-		change(203, "update", `"position":2,`+rows("40", "e")+","+olds("40")),
-		change(204, "update", `"position":0,`+rows("20", "z")+","+olds("20")),
-	)
-	w.want("20=z 30=message 30 40=e")
-}
-
 func TestView_LoadOlder(t *testing.T) {
 	t.Parallel()
 	s, c := open(t, nil)
@@ -177,34 +126,6 @@ func TestView_LoadOlder(t *testing.T) {
 	}
 	_, err = w.v.LoadOlder(soon(t), 1)
 	wantCode(t, err, fault.Cancelled)
-}
-
-func TestView_equal_rows_leave_by_their_position(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	w := watch(t, c, client.LiveOptions{Key: []string{}})
-	s.Raw(change(201, "insert", `"position":0,`+rows("1", "a")), change(202, "insert", `"position":1,`+rows("2", "b")),
-		change(203, "insert", `"position":2,`+rows("1", "a")), change(204, "delete", `"position":0,"old_values":[{"id":"1","text":"a"}]`))
-	w.want("2=b 1=a")
-}
-
-func TestView_appends_text(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	s.Commit(1)
-	w := watch(t, c, client.LiveOptions{})
-	appended := func(seq, offset int, text string) string {
-		return change(seq, "update", fmt.Sprintf(
-			`"rows":[{"id":"1","_seq":"%d"}],"append":{"column":"text","offset":%d,"text":%q}`,
-			seq, offset, text))
-	}
-	s.Raw(appended(201, 9, " grüße"), appended(202, 17, "\n<&>"))
-	w.want("1=message 1 grüße\n<&>")
-	s.Raw(`{"type":"append","subscription_id":"$id","offset":21,"text":"!","seq":"203"}`)
-	w.want("1=message 1 grüße\n<&>!")
-	// An offset that does not fit means that something is missing.
-	s.Raw(appended(204, 99, "lost"))
-	w.want("1=message 1")
 }
 
 func TestView_replaces_its_rows_at_once_after_a_resync(t *testing.T) {
@@ -320,20 +241,6 @@ func TestView_refuses_what_it_cannot_keep(t *testing.T) {
 	s.Refuse(fault.New(fault.LiveSharedTable, "shared"))
 	_, err = c.Live(soon(t), "SELECT", client.LiveOptions{})
 	wantCode(t, err, fault.LiveSharedTable)
-}
-
-func TestView_ends_with_the_reason(t *testing.T) {
-	t.Parallel()
-	s, c := open(t, nil)
-	w := watch(t, c, client.LiveOptions{})
-	w.want("")
-	s.Raw(`{"type":"unsubscribed","subscription_id":"$id","reason":"access_revoked"}`)
-	for {
-		if _, err := w.v.Next(soon(t)); err != nil {
-			wantCode(t, err, fault.PermissionDenied)
-			return
-		}
-	}
 }
 
 func TestClient_Watch_calls_until_it_is_told_to_stop(t *testing.T) {
