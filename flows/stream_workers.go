@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows/internal/httpcall"
+	"github.com/kalamdb/kalamdb-go/flows/internal/literals"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/records/flowrun"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -288,8 +289,18 @@ func (r *run) isLastAttempt(err error) bool {
 		busy = status.IsBusy()
 	}
 	return fault.Is(err, fault.InvalidSQL) || errors.As(err, new(errStuck)) ||
-		r.wouldBlockOthers(err) ||
+		r.wouldBlockOthers(err) || r.hasNothingToCopy(err) ||
 		r.Attempts >= r.of.Retries && (!busy || r.refusals >= freeRefusals)
+}
+
+// hasNothingToCopy reports whether err says that the file or an owner of a COPY FILE step is gone.
+// Retries would let anybody who deletes their upload hold up the receiver's other runs.
+func (r *run) hasNothingToCopy(err error) bool {
+	switch fault.CodeOf(err) {
+	case fault.FileNotFound, fault.UserNotFound, fault.GroupNotFound:
+		return r.Step < len(r.of.Steps) && literals.BeginsWith(r.of.Steps[r.Step].SQL, "COPY")
+	}
+	return false
 }
 
 // freeRefusals is how often a busy server may refuse a step before that uses up the flow's retries,

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -62,8 +63,26 @@ func (r *run) copyFile(ctx context.Context, emit Sink) error {
 	if err != nil {
 		return err
 	}
+	if err := r.warnOfUnknownReceiver(res, n.To); err != nil {
+		return err
+	}
 	return emit(&Result{Columns: answer.Columns, Rows: result.Given(answer.Rows), Affected: 1,
 		Seq: res.Seq, Warnings: res.Warnings, Message: "file copied"})
+}
+
+// warnOfUnknownReceiver adds a warning to res if a user without an account has received the copy.
+// That is not an error, since a service may act for users whom only it knows.
+func (r *run) warnOfUnknownReceiver(res *Result, to ident.UserID) error {
+	if _, isGroup := to.Group(); isGroup {
+		return nil
+	}
+	account, err := r.x.Accounts.Target(to)
+	if err != nil || !account.Created.IsZero() {
+		return err
+	}
+	res.Warnings = append(res.Warnings, fmt.Sprintf("no account has the id %q, so the copy belongs "+
+		"to whoever uses that id; check the id, and write TO GROUP for a group", to))
+	return nil
 }
 
 func (r *run) checkCopyFile() error {

@@ -126,6 +126,19 @@ test("the rules", async (t) => {
     assert.equal(await (await ana.files("support", { group }).get({ id: attachment })).text(), "it broke");
   });
 
+  await t.test("deleted uploads don't delay other attachments", async () => {
+    const [db, id] = await newCustomer();
+    await server.sql("ALTER FLOW support.keep_upload PAUSE");
+    const deleted = await db.files.put("deleted.txt", "deleted");
+    for (let i = 0; i < 9; i++) await call(db, "send", "Deleted", deleted.id);
+    await db.query("DELETE FROM user_files");
+    await call(db, "send", "Kept", (await db.files.put("kept.txt", "kept")).id);
+    await server.sql("ALTER FLOW support.keep_upload RESUME");
+    await until(async () => (await call(db, "thread", id))[0].has_file, "the copy");
+    await until(async () => (await server.rows("SELECT * FROM system.flow_dead_letters")).length === 9, "nine dead letters");
+    assert.equal((await rows(ana, "SELECT id FROM messages WHERE conversation = $1 AND attachment IS NULL", id)).length, 9);
+  });
+
   await t.test("one customer can't fill the company's quota", async () => {
     const [db] = await newCustomer();
     await assert.rejects(call(db, "introduce", "Again"), { code: "DUPLICATE_KEY" });
