@@ -82,7 +82,7 @@ func (e *Engine) compileCheck(
 		}
 		b := &expr.Builder{Frame: &x.Frame}
 		condition, st := bind.Condition(b, x.text, tree, t, c)
-		if err := cmp.Or(x.Err(), checkable(condition, st)); err != nil {
+		if err := cmp.Or(x.Err(), checkable(c, condition, st)); err != nil {
 			return err
 		}
 		violation.doubts, violation.warnings = b.Doubts, b.Advice
@@ -91,17 +91,26 @@ func (e *Engine) compileCheck(
 		violation.bytes = x.compiledBytes(b, violation, condition, x.Args)
 		return nil
 	})
-	if err != nil {
-		f := fault.From(err)
-		return nil, fault.New(f.Code, "CHECK %s: %s", c.Name, f.Message)
+	if err == nil {
+		return violation, nil
 	}
-	return violation, nil
+	f := fault.From(err)
+	if c.Filter { // the flow or topic names its condition
+		return nil, fault.New(f.Code, "%s", f.Message)
+	}
+	return nil, fault.New(f.Code, "CHECK %s: %s", c.Name, f.Message)
 }
 
-func checkable(condition *expr.Expr, st *rel.Statement) error {
+func checkable(c *ddl.Check, condition *expr.Expr, st *rel.Statement) error {
 	if len(st.SessionCalls) > 0 {
+		name := strings.ToUpper(st.SessionCalls[0].Name)
+		if c.Filter {
+			return fault.New(fault.Unsupported, "function %s is not supported here because the "+
+				"condition can depend only on the change; in a flow, EVENT.owner is the row's user or "+
+				"group, and EVENT.time the time", name)
+		}
 		return fault.New(fault.Unsupported, "function %s is not supported in a CHECK constraint "+
-			"because its result does not depend only on the rows", strings.ToUpper(st.SessionCalls[0].Name))
+			"because its result does not depend only on the rows", name)
 	}
 	for _, t := range st.Tables {
 		for i, name := range system.Columns {

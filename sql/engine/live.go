@@ -147,6 +147,9 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 				"changes the scores of all rows; run the search as a SELECT, or filter with LIKE").
 				At(0, x.text.Offset(call.Pos))
 		}
+		if x.Env.InLiveCall && !isFixedWhileLive(call.Name) {
+			return nil, changesInCall(call.Name)
+		}
 		if call.Name == builtin.IsMember {
 			return nil, cannotLive("IS_MEMBER is not supported in a live query because a change of "+
 				"members would not update the result; subscribe to system.group_members instead").

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -39,11 +40,22 @@ func checkUnchanging(st *rel.Statement) error {
 	}
 	for _, call := range st.SessionCalls {
 		if !isFixedWhileLive(call.Name) {
-			return cannotLive("function %s is not supported in a live call because its result "+
-				"can change; pass the value as an argument", strings.ToUpper(call.Name))
+			return changesInCall(call.Name)
 		}
 	}
 	return nil
+}
+
+// changesInCall returns the error for a function whose result can change during a live call. Any
+// caller can make up an argument, so that is no substitute for a fact about the caller.
+func changesInCall(function string) error {
+	advice := "to check a right, store it in a row of the owner, and compare that with " +
+		"CURRENT_USER() in the WHERE or a JOIN of the last step"
+	if builtin.IsTimeOrChance(function) {
+		advice = "pass the value as an argument, unless it decides who may see the rows"
+	}
+	return cannotLive("function %s is not supported in a live call because its result can change; %s",
+		strings.ToUpper(function), advice)
 }
 
 // keyOfJoin returns the outputs that hold one table's primary key, if that determines the rows of

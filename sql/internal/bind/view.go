@@ -105,9 +105,13 @@ func (b *binder) checkViewUse(name *syntax.TableName, v *ddl.View) error {
 	switch {
 	case b.writes[name]:
 		return unsupported("view %s is read-only; write to its table instead", v.FullName())
+	case name.Owner == syntax.ValueOwner:
+		return unsupported("view %s cannot be read with @user(value) or @group(value); name the "+
+			"view's tables instead", v.FullName())
 	case name.Owner != syntax.DefaultOwner:
-		return unsupported("the name of view %s cannot contain an owner; select the owner with "+
-			"EXECUTE AS USER or EXECUTE IN GROUP", v.FullName())
+		return unsupported("the name of view %s cannot contain an owner; name the view's tables "+
+			"instead, or select the owner of the whole request with EXECUTE AS USER or EXECUTE IN GROUP",
+			v.FullName())
 	case b.policyOf != nil:
 		return unsupported("a policy cannot read view %s; read its tables instead", v.FullName())
 	case b.defining != nil && b.defining.view.FullName() == v.FullName():

@@ -16,7 +16,8 @@ import (
 // unless a typed one of the same name wraps them.
 var scalarFunctions = withAdapted(
 	slices.Concat(textFunctions, searchFunctions, matchOperators, mathFunctions, roundingFunctions,
-		extremes, dateFunctions, intervalFunctions, sessionFunctions, vectorFunctions),
+		extremes, dateFunctions, intervalFunctions, timeAndChanceFunctions, sessionFunctions,
+		vectorFunctions),
 	slices.Concat(mysqlfunc.All(), encodings, addresses))
 
 func withAdapted(defs []Def, untyped []mysqlfunc.Function) []Def {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -19,8 +20,8 @@ const version = "8.0.40-KalamDB"
 
 var userIDType = expr.Type{Kind: value.Text, Collation: expr.OfUserID}
 
-// sessionFunctions depend on the time, on chance or on the session.
-var sessionFunctions = []Def{
+// timeAndChanceFunctions depend on the time or on chance.
+var timeAndChanceFunctions = []Def{
 	clockFunction("now", expr.DateTime), clockFunction("current_timestamp", expr.DateTime),
 	clockFunction("localtime", expr.DateTime), clockFunction("localtimestamp", expr.DateTime),
 	clockFunction("utc_timestamp", expr.DateTime), clockFunction("sysdate", expr.DateTime),
@@ -29,6 +30,25 @@ var sessionFunctions = []Def{
 	clockFunction("curdate", expr.Date), clockFunction("current_date", expr.Date),
 	clockFunction("utc_date", expr.Date),
 
+	newIdentifier("snowflake_id", expr.BigInt, generator(ddl.FuncSnowflake)),
+	newIdentifier("ulid", expr.Text, generator(ddl.FuncULID)),
+	newIdentifier("uuid_v7", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
+		return uuidText(f.Env.Gen.UUIDv7())
+	}),
+	newIdentifier("uuid", expr.Text, randomUUID),
+	fixed(expr.Func{Name: "random_bytes", Volatile: true, Unary: randomBytes}, expr.Bytes, 1, 1,
+		expr.BigInt),
+	{Name: "rand", Max: 1, Session: true, Build: buildRand},
+}
+
+// IsTimeOrChance reports whether a function's result depends only on the time or on chance.
+func IsTimeOrChance(name string) bool {
+	return name == "unix_timestamp" ||
+		slices.ContainsFunc(timeAndChanceFunctions, func(d Def) bool { return d.Name == name })
+}
+
+// sessionFunctions depend on the session.
+var sessionFunctions = []Def{
 	ofSession("current_user", userIDType, generator(ddl.FuncCurrentUserID)),
 	ofSession("current_user_id", userIDType, generator(ddl.FuncCurrentUserID)),
 	ofSession("current_role", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
@@ -53,16 +73,6 @@ var sessionFunctions = []Def{
 		return value.NewText(version)
 	}),
 	{Name: LastInsertID, Max: 1, Session: true, Build: buildLastInsertID},
-
-	newIdentifier("snowflake_id", expr.BigInt, generator(ddl.FuncSnowflake)),
-	newIdentifier("ulid", expr.Text, generator(ddl.FuncULID)),
-	newIdentifier("uuid_v7", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
-		return uuidText(f.Env.Gen.UUIDv7())
-	}),
-	newIdentifier("uuid", expr.Text, randomUUID),
-	fixed(expr.Func{Name: "random_bytes", Volatile: true, Unary: randomBytes}, expr.Bytes, 1, 1,
-		expr.BigInt),
-	{Name: "rand", Max: 1, Session: true, Build: buildRand},
 }
 
 // nowFuncs return the statement's time, with 0 to 6 digits after the decimal point. They take no
