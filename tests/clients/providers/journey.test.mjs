@@ -61,6 +61,8 @@ test("a guest signs in, pays, is notified, shares a note and deletes the account
   const visitor = await open(t, revoked);
   await visitor.getByText("written as a guest").waitFor();
   assert.deepEqual((await accounts()).filter((account) => account.id !== id).map((account) => account.guest), [true]);
+  const plan = await server.rows(`EXPLAIN LIVE CALL app.shared('${id}', 1, 'secret')`);
+  assert.match(plan.find(({ property }) => property === "woken by").value, /app\.notes with the same id/);
   await server.rows("UPDATE app.notes SET text = 'edited later'", id);
   await visitor.getByText("edited later").waitFor();
   await button("Revoke my links").click();
