@@ -14,6 +14,10 @@ import (
 // subscriber has received, and from nothing else. It has no LoadOlder, resume or trace, no reasons
 // for rows that enter or leave, and no warnings about rows. See ADR 0142.
 //
+// Nor may they show when hidden rows change. So a new subscriber always updates a shared result,
+// whose seq would otherwise date the last change. And there is no Progress, which would be missing
+// whenever an update is pending.
+//
 // Its rights and its owner depend on documents of the system tables. A change to one of them
 // forces an update, and Spec.May is called after every update. The subscriber must not learn
 // whether the owner exists, so the subscription outlives the owner, and just loses its rows.
@@ -26,6 +30,8 @@ type liveCall interface {
 	// BeginUpdate is called before the subscriber's query runs on v. If it returns another state
 	// than for the previous update, any row may have changed without a trace in history.
 	BeginUpdate(ctx context.Context, v *store.View) (state string, err error)
+	// StepError returns an error of the query as this subscriber may see it.
+	StepError(err error) error
 }
 
 type documentKey struct {

@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/internal/privacy/sqlwarn"
 	"github.com/kalamdb/kalamdb-go/internal/records/cost"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -153,7 +152,7 @@ func (s *Subscription) handleReadResult(ctx context.Context, err error) error {
 		// SUBSCRIPTION_LIMIT, that query omits the group instead of failing.
 		s.finish(Failed, fault.New(fault.SubscriptionLimit, "%s", fault.From(err).Message))
 	case s.call != nil:
-		s.finish(Failed, privacy.ConcealValues(fault.From(err), "the procedure's tables"))
+		s.finish(Failed, fault.From(s.call.StepError(err)))
 	default:
 		s.finish(Failed, fault.From(err))
 	}

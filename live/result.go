@@ -176,8 +176,8 @@ func (r *materializedResult) deltaFor(
 	ctx context.Context, s *Subscription, base *version, size, most int,
 ) (resultDelta, error) {
 	// A new subscriber to a result that a group shares forces an update. An older version could
-	// show rows that were deleted before the member joined.
-	first := s.recheck.Swap(false) || base == nil && s.sharesGroupResult()
+	// show rows that were deleted before the member joined. For a live call, see call.go.
+	first := s.recheck.Swap(false) || base == nil && (s.sharesGroupResult() || s.call != nil)
 	most = r.entriesFor(most)
 	outdated := func() bool { return most > r.maxEntries || first || !r.canSkipUpdate() }
 	slot, err := r.lockForUpdate(ctx, s, outdated)
@@ -275,7 +275,8 @@ func (r *materializedResult) update(
 	}
 	members := r.takeMemberChanges()
 	r.shard.mu.Lock()
-	needed, endsPause := r.touched, r.paused && r.touched > r.pos
+	needed, othersNotified := r.touched, !r.paused && r.touched > r.pos
+	endsPause := r.paused && r.touched > r.pos
 	slept, sinceTouched := r.sleptLocked(), r.sinceTouchedLocked()
 	r.shard.mu.Unlock()
 	rr, err := r.openFor(ctx, s)
@@ -310,11 +311,13 @@ func (r *materializedResult) update(
 	}
 	r.since, r.maxEntries, r.updatedAt = rr.applied, most, r.hub.opts.Now()
 	r.skipped = slept
+	before := r.cur
 	r.setVersion(r.nextSeq(rr), entries, more)
 	r.memory.Set(r.retainedSize())
-	// This update included changes that were waiting for Options.RerunInterval to pass. The timer
-	// will find nothing new, so notify the other subscribers now.
-	if endsPause {
+	// This update may have included changes that were waiting for Options.RerunInterval to pass, or
+	// that will be published during the pause that it starts. The timer will find nothing new, so
+	// notify the other subscribers now.
+	if endsPause || !othersNotified && r.cur != before && r.ranWhole() {
 		r.notifyAll()
 	}
 	return nil

@@ -360,7 +360,8 @@ func (s *Subscription) takeOutput(most int) ([]Message, bool) {
 // Progress returns a message with the seq up to which all changes have been delivered.
 // It returns false if there are messages to poll first, or if the subscriber already
 // has that seq. Call it every few seconds and send the message, so that the cursors of
-// subscribers to quiet tables stay within the retained history.
+// subscribers to quiet tables stay within the retained history. A live call never
+// resumes, so it has no such messages.
 //
 // It must not run concurrently with Poll, and the caller must already have sent the
 // messages that Poll returned.
@@ -368,7 +369,7 @@ func (s *Subscription) Progress() (Progress, bool) {
 	if s.via != nil {
 		return s.via.Progress()
 	}
-	if !s.polling.CompareAndSwap(false, true) {
+	if s.call != nil || !s.polling.CompareAndSwap(false, true) {
 		return Progress{}, false
 	}
 	defer s.polling.Store(false)

@@ -10,6 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -175,10 +178,108 @@ func TestEngine_LiveCallConcealsErrors(t *testing.T) {
 	t.Parallel()
 	b := callBench(t)
 	b.grantCall(`() DO (SELECT JSON_TYPE(body) FROM desk."acme".messages WHERE id = 2)`)
-	_, end := lastMessages(t, b.view(alice, "CALL desk.p()", false).sub)
-	if end.Err == nil || !strings.Contains(end.Err.Error(), "the details are hidden") {
-		t.Errorf("the call ended with %+v", end)
+	forAlice := root
+	forAlice.As = "alice"
+	var viewers []*viewer
+	b.Run(root, `UPDATE desk."acme".messages SET body = '1' WHERE id = 2`)
+	for _, who := range []engine.Identity{root, alice, forAlice} {
+		viewers = append(viewers, b.view(who, "CALL desk.p()", false))
+		viewers[len(viewers)-1].check()
 	}
+	b.Run(root, `UPDATE desk."acme".messages SET body = 'secret' WHERE id = 2`)
+	for _, v := range viewers {
+		_, end := lastMessages(t, v.sub)
+		plain := b.Fails(v.who, fault.InvalidSQL, v.sql)
+		if end.Err == nil || end.Err.Error() != plain.Error() ||
+			strings.Contains(end.Err.Error(), "secret") != (v == viewers[0]) {
+			t.Errorf("%+v: the call ended with %v, and a plain one with %v", v.who, end.Err, plain)
+		}
+	}
+}
+
+// A seq may depend on the shard, but not on whose rows were written.
+func TestEngine_LiveCallDoesNotDateHiddenWrites(t *testing.T) {
+	t.Parallel()
+	b := open(t, "", engine.Options{Storage: engine.Memory, Shards: 1, Live: live.Options{RerunInterval: -1}})
+	for _, sql := range callSchema {
+		b.Run(root, sql)
+	}
+	for i, query := range []string{
+		"SELECT id FROM %s WHERE id = 0",
+		"SELECT id FROM %s WHERE body LIKE 'none%%'",
+		"SELECT ROW_NUMBER() OVER (ORDER BY id) FROM %s WHERE body LIKE 'none%%'",
+	} {
+		b.grantCall("() DO (" + fmt.Sprintf(query, `desk."acme".messages`) + ")")
+		first := b.view(alice, "CALL desk.p()", false)
+		first.shows()
+		b.Run(root, `INSERT INTO desk."acme".messages (id) VALUES ($1)`, 10+i)
+		first.shows()
+		_, last := b.Written(fmt.Sprintf(`INSERT INTO desk.messages (id) VALUES (%d)`, i))
+		second := b.view(alice, first.sql, false)
+		if second.shows(); second.cursor < last {
+			t.Errorf("%s: the snapshot has the seq %d, and the shard %d", query, second.cursor, last)
+		}
+		if p, ok := first.sub.Progress(); ok {
+			t.Errorf("%s: got %+v", query, p)
+		}
+	}
+}
+
+func TestEngine_LiveCallOfViewInNamedOwner(t *testing.T) {
+	t.Parallel()
+	b := callBench(t)
+	b.Run(root, "CREATE VIEW desk.v AS SELECT id FROM desk.messages")
+	const advice = "name the view's tables"
+	got := b.Run(root, "CREATE PROCEDURE desk.p(g TEXT) DO (SELECT id FROM @group(g).v)").Warnings
+	if !strings.Contains(fmt.Sprint(got), advice) {
+		t.Errorf("the warnings are %q", got)
+	}
+	b.refusesLive(root, "CALL desk.p('acme')", fault.LiveUnsupportedQuery, advice)
+}
+
+func TestEngine_LiveCallServesGuestsAndNotVisitors(t *testing.T) {
+	t.Parallel()
+	b := open(t, "", engine.Options{Storage: engine.Memory, RootPassword: "long enough",
+		Signup: engine.SignupOptions{Guests: true}})
+	for _, sql := range callSchema {
+		b.Run(root, sql)
+	}
+	b.Run(root, "GRANT EXECUTE ON PROCEDURE desk.thread TO visitor")
+	visitor := engine.Identity{Caller: principal.Visitor, Role: ident.RoleUser}
+	b.Run(visitor, aliceThread)
+	b.refusesLive(visitor, aliceThread, fault.PermissionDenied, "as a guest")
+
+	tokens, err := b.DB.Signup().CreateGuest(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Run(root, `UPDATE desk."acme".conversations SET customer = $1`, string(tokens.User.ID))
+	b.view(engine.Identity{Caller: tokens.User.ID, Role: ident.RoleUser}, aliceThread, true).shows("1|hello")
+}
+
+// A migration may drop a procedure and create it again. The lock's error makes a client retry.
+func TestEngine_LiveCallDuringMigration(t *testing.T) {
+	t.Parallel()
+	b := callBench(t)
+	b.Run(root, "ALTER NAMESPACE desk SET (kalam_locked = 'messages')")
+	b.view(alice, aliceThread, true).shows("1|hello")
+	b.Run(root, "DROP PROCEDURE desk.thread")
+	_, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: aliceThread})
+	if !migrationlock.Refused(err) {
+		t.Errorf("got %v, want the lock's error", err)
+	}
+	b.Run(root, "ALTER NAMESPACE desk SET (kalam_locked = '')")
+	b.refusesLive(alice, aliceThread, fault.NotFound, "does not exist")
+}
+
+func TestEngine_LiveCallIsAudited(t *testing.T) {
+	t.Parallel()
+	b := callBench(t)
+	b.view(alice, aliceThread, true).drain() // no plain CALL, which has entries of its own
+	testkit.Eventually(t, "the use of the group's tables is audited", func() bool {
+		return b.Rows(root, "SELECT DISTINCT object FROM system.audit_log WHERE actor = 'alice' "+
+			"AND acting_for LIKE '%acme' ORDER BY 1") == "desk.conversations\ndesk.messages"
+	})
 }
 
 func TestEngine_LiveCallRefusals(t *testing.T) {
@@ -198,6 +299,9 @@ func TestEngine_LiveCallRefusals(t *testing.T) {
 		messages + " WHERE NOW() > '2020-01-01'":               "NOW",
 		messages + " WHERE IS_MEMBER(body)":                    "IS_MEMBER",
 		"RAISE 'no' WHEN IS_MEMBER('x'); " + messages:          "IS_MEMBER",
+		"RAISE 'no' WHEN IS_GUEST(); " + messages:              "store it in a row",
+		messages + " WHERE NOT IS_GUEST()":                     "store it in a row",
+		"RAISE 'no' WHEN NOW() IS NULL; " + messages:           "as an argument",
 		"SELECT 1":                 "at least one table",
 		messages + "; " + messages: "only the last step",
 		"RAISE 'no' WHEN RAND() > 2; " + messages: "RAND",
@@ -255,6 +359,10 @@ func TestEngine_LiveCallOutlivesItsOwner(t *testing.T) {
 	if v.shows("shared"); v.sub != first {
 		t.Error("the call was reopened")
 	}
+	b.Complete("ERASE USER 'carol'")
+	if v.shows(); v.sub != first {
+		t.Error("the erasure has reopened the call")
+	}
 }
 
 func TestEngine_LiveCallEndsWithItsRights(t *testing.T) {
@@ -302,11 +410,25 @@ func TestEngine_LiveCallReopens(t *testing.T) {
 	v.shows("1|hello")
 	b.Run(root, "ALTER GROUP 'acme' DROP MEMBER 'alice'") // she does not call as a member
 	v.shows("1|hello")
+	for _, sql := range []string{
+		"GRANT EXECUTE ON PROCEDURE desk.thread TO reader",
+		"REVOKE EXECUTE ON PROCEDURE desk.thread FROM writer",
+		"CREATE OR REPLACE " + threadProcedure,
+	} {
+		b.Run(root, sql)
+		if v.shows("1|hello"); v.resyncs != nil {
+			t.Fatalf("%s has caused the resyncs %v", sql, v.resyncs)
+		}
+	}
 	b.Run(root, "CREATE OR REPLACE "+strings.Replace(threadProcedure, "m.id, m.body", "m.body", 1))
 	v.shows("hello")
 	b.Run(root, "ALTER TABLE desk.conversations ADD COLUMN closed BOOLEAN")
 	if v.shows("hello"); len(v.resyncs) != 2 {
 		t.Errorf("got the resyncs %v", v.resyncs)
+	}
+	b.Run(root, "DROP TABLE desk.conversations")
+	if _, end := lastMessages(t, v.sub); end.Reason != live.TableDropped || end.Err != nil {
+		t.Errorf("the call ended with %+v", end)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -26,6 +27,8 @@ func testClusterRollingUpgrade(t *testing.T) {
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE SHARED TABLE app.t (id INT PRIMARY KEY, n INT)")
 	ns.must(1, root, "INSERT INTO app.t VALUES (1, 1)")
+	ns.must(1, root, "CREATE USER TABLE app.u (id INT PRIMARY KEY)")
+	ns.must(1, root, "CREATE PROCEDURE app.p() DO (SELECT id FROM u)")
 	asAlice := service
 	asAlice.As = "alice"
 	ns.must(1, asAlice, "SELECT 1")
@@ -63,6 +66,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 	ns.must(1, root, "CLUSTER UPGRADE")
 	barrier(fmt.Sprint(old)) // node 3 reads no more
 	wantNewFeatures(t, ns, false)
+	wantLiveCalls(t, ns, false)
 	become(3, command.MaxVersion())
 	ns.stop(2)
 	ns.until(1, root, "SELECT node FROM system.nodes WHERE NOT answers", "[2 ]")
@@ -72,6 +76,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 	ns.start(2, ns.list, false)
 	ns.must(1, root, "CLUSTER UPGRADE")
 	wantNewFeatures(t, ns, true)
+	wantLiveCalls(t, ns, true)
 	barrier(fmt.Sprint(command.MaxVersion()))
 	testkit.Eventually(t, "replicas are compared after an upgrade", func() bool {
 		got := compared()
@@ -101,6 +106,19 @@ func wantNewFeatures(t *testing.T, ns *nodes, want bool) {
 	for id := range ns.open {
 		if got, err := upgrade.Release06.Active(t.Context(), ns.engine(id).Owners().Tables); err != nil || got != want {
 			t.Errorf("node %d allows new features: %t, %v", id, got, err)
+		}
+	}
+}
+
+func wantLiveCalls(t *testing.T, ns *nodes, want bool) {
+	t.Helper()
+	for id := range ns.open {
+		sub, err := ns.engine(id).Subscribe(t.Context(), root, engine.Subscription{SQL: "CALL app.p()"})
+		if err == nil {
+			sub.Close(live.Unsubscribed)
+		}
+		if (err == nil) != want || err != nil && !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
+			t.Errorf("a live call at node %d: %v", id, err)
 		}
 	}
 }

@@ -24,10 +24,10 @@ import (
 
 // An open live call must notice two kinds of changes that are not in its tables.
 //
-// If its rights may have changed, checkRights ends it, and package route reopens it, which repeats
-// every check of a CALL. The hub calls checkRights after each update and before it delivers
-// anything. In a cluster, each update first waits for the system shard, so the check sees every
-// REVOKE that was acknowledged before the rows were committed.
+// If its steps or its caller's rights have changed, checkRights ends it, and package route reopens
+// it, which repeats every check of a CALL. The hub calls checkRights after each update and before
+// it delivers anything. In a cluster, each update first waits for the system shard, so the check
+// sees every REVOKE that was acknowledged before the rows were committed.
 //
 // If the owner in @user(value) or @group(value) appears or vanishes, the call stays open, because
 // reopening would show the caller that the owner exists. It always subscribes to the id that was
@@ -82,7 +82,7 @@ func (l *liveCall) checkRights() error {
 	}
 	now, err := r.authorizeCall(v, v, c.procedure.FullName())
 	if err != nil || member.Seq != c.member.Seq || now.id.Role != c.id.Role ||
-		!now.procedure.SameVersion(c.procedure) || l.byName && !l.nameStillOpens(v) {
+		!now.procedure.SameSteps(c.procedure) || l.byName && !l.nameStillOpens(v) {
 		return errReopenCall // the reopening reports the error, or waits for a migration
 	}
 	return nil
@@ -131,6 +131,12 @@ func (l *liveCall) BeginUpdate(ctx context.Context, v *store.View) (state string
 	}
 	account, err := x.Accounts.Target(l.owner)
 	return fmt.Sprint(state, account.Created.UnixNano(), account.Epoch), err
+}
+
+// StepError returns an error of the call's query as the subscriber may see it.
+func (l *liveCall) StepError(err error) error {
+	steps := l.invocation.procedure.Steps
+	return l.invocation.stepError(&steps[len(steps)-1], err)
 }
 
 // openUnusable is OpenOwnerValue for an owner that does not exist, or may not be used.

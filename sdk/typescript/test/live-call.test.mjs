@@ -190,6 +190,17 @@ test("a live call", async (t) => {
     }
   }
 
+  await t.test("is forgotten when its table is dropped", async (t) => {
+    const { name, define, start, storedText } = await setUp(t);
+    await server.sql(`CREATE TABLE app.drafts (id BIGINT PRIMARY KEY, text TEXT); INSERT INTO app."acme".drafts VALUES (1, 'one')`);
+    await define("SELECT id, text FROM @group('acme').drafts");
+    const { view } = await start();
+    await server.sql("DROP TABLE app.drafts");
+    assert.equal((await until(() => view.error, "an error")).code, "TABLE_NOT_FOUND");
+    assert.deepEqual(view.rows, []);
+    await until(() => !storedText().includes(name), "no result of the procedure is stored");
+  });
+
   await t.test("is forgotten at a logout", async (t) => {
     const { device, start } = await setUp(t);
     const { db, view } = await start();

@@ -97,8 +97,11 @@ type Procedure struct {
 	seq clock.Seq // of its document
 }
 
-// SameVersion reports whether two values of one procedure have the same definition and grants.
-func (p *Procedure) SameVersion(other *Procedure) bool { return p.seq == other.seq }
+// SameSteps reports whether two versions of a procedure run the same steps for the same definer.
+// Their grants may differ.
+func (p *Procedure) SameSteps(other *Procedure) bool {
+	return p.Text == other.Text && p.By == other.By && p.Dialect == other.Dialect
+}
 
 // Cache reads procedures, and keeps the recently used ones compiled. It is safe for concurrent use.
 type Cache struct {
