@@ -9,7 +9,7 @@ BIN       := bin
 JOBS      ?= 2
 
 .DEFAULT_GOAL := help
-include mk/go.mk mk/checks.mk mk/suites.mk mk/clients.mk mk/benchmarks.mk mk/release.mk
+include mk/go.mk mk/checks.mk mk/suites.mk mk/clients.mk mk/dart.mk mk/benchmarks.mk mk/release.mk
 
 MAIN_TARGETS := run build demo team-chat test verify fix docs test-all dist clean help-all
 describe = sed -nE 's/^($(1)):.*\#\# /\1	/p' $(MAKEFILE_LIST)

@@ -1,0 +1,41 @@
+import 'dart:async';
+
+/// Keeps an owner's writes in order while one of them is retried. Otherwise they run concurrently.
+final class WriteOrder {
+  final _queues = <Object, Set<QueuedWrite>>{};
+
+  QueuedWrite enter(Object owner) {
+    final queue = _queues[owner] ??= {};
+    final write = QueuedWrite._(queue, () => _queues.remove(owner));
+    queue.add(write);
+    return write;
+  }
+}
+
+final class QueuedWrite {
+  QueuedWrite._(this._queue, this._onEmpty);
+
+  final Set<QueuedWrite> _queue;
+  final void Function() _onEmpty;
+  final _ended = Completer<void>();
+  var _inBacklog = false;
+
+  /// Set once an attempt has failed.
+  bool isRetrying = false;
+
+  /// Completes when the write may be sent. Writes that come after an outage wait for its backlog,
+  /// but not for each other, or a busy client would never become concurrent again.
+  Future<void> waitForTurn() async {
+    _inBacklog |= _queue.any((write) => write.isRetrying);
+    final earlier = _queue.takeWhile((write) => write != this).toList();
+    for (final write in earlier.reversed) {
+      if (_inBacklog || write._inBacklog) await write._ended.future;
+    }
+  }
+
+  void end() {
+    _queue.remove(this);
+    if (_queue.isEmpty) _onEmpty();
+    _ended.complete();
+  }
+}
