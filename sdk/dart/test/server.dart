@@ -164,6 +164,7 @@ final class Proxy {
 
   /// While it is set, new connections are closed at once.
   bool isDown = false;
+  int refused = 0;
 
   /// The next request that contains this is served, but its response is lost with its connection.
   String? loseResponseTo;
@@ -187,7 +188,10 @@ final class Proxy {
   void freeze() => _frozen.addAll(_sockets);
 
   Future<void> _forward(Socket client) async {
-    if (isDown) return client.destroy();
+    if (isDown) {
+      refused++;
+      return client.destroy();
+    }
     final Socket server;
     try {
       server = await Socket.connect(InternetAddress.loopbackIPv4, _target);

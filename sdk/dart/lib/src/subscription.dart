@@ -134,7 +134,8 @@ final class Subscription {
           ..clear()
           ..addAll(_connection.log.read(frame));
         // The history does not say what an ALTER TABLE has done to the rows.
-        if (_adoptSchema(frame) && _hasSnapshot) _reload();
+        if (_adoptSchema(frame) && _hasSnapshot) return _reload();
+        if (_hasSnapshot && cursor.spansGroups) _noteReady(); // it resumes without a batch
       case 'schema':
         if (_adoptSchema(frame)) _commit.clear(); // a commit that had begun is sent again
       case 'warning':
@@ -172,15 +173,19 @@ final class Subscription {
     if (_window.isWaiting) return _older(rows, batch, hasMore: control['has_more'] == true);
     rows.addAll(batch);
     if (control['status'] != 'ready') return _send('next_batch');
-    _isReady = true;
-    _failures = 0;
-    _requestOlder();
+    _noteReady();
     if (_hasSnapshot) return; // it has resumed
     _hasSnapshot = true;
     cursor.advance(control['cursor'], control['last_seq_id']);
     rows.seal(sort: cursor.spansGroups && rows.schema.key.contains(ownerColumn));
     _isRegaining = _window.isWaiting;
     _publish();
+  }
+
+  void _noteReady() {
+    _isReady = true;
+    _failures = 0;
+    _requestOlder();
   }
 
   void _older(RowSet rows, List<Json> batch, {required bool hasMore}) {
