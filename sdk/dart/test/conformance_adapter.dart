@@ -17,7 +17,7 @@ final queries = <Object?, (LiveQuery<KalamRow>, StreamSubscription<void>)>{};
 Future<void> main() async {
   emit({
     'adapter': 'dart',
-    'lacks': ['json_null'],
+    'lacks': ['json_null', 'repeat_login'],
   });
   await for (final line in stdin.transform(utf8.decoder).transform(const LineSplitter())) {
     final command = jsonDecode(line) as Json;

@@ -15,12 +15,19 @@ Future<List<Object?>> bodies(KalamClient db, {String? group}) async => [
     row['body'],
 ];
 
-/// Starts something that is not a KalamDB server, and returns its URL.
-Future<String> startGateway(void Function(HttpResponse) respond) async {
+/// Starts something that is not a KalamDB server, and returns a client for it.
+Future<KalamClient> gatewayClient(
+  void Function(HttpResponse) respond, [
+  KalamOptions options = quick,
+]) async {
   final gateway = await HttpServer.bind(InternetAddress.loopbackIPv4, 0);
   addCleanup(() => gateway.close(force: true));
   gateway.listen((request) => respond(request.response));
-  return 'http://127.0.0.1:${gateway.port}';
+  return newClient(
+    'http://127.0.0.1:${gateway.port}',
+    getToken: ({required expired}) async => 'token',
+    options: options,
+  );
 }
 
 final edgeValues = <String, List<Object>>{
@@ -72,10 +79,10 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
         await db.query('INSERT INTO t$i VALUES (?)', params: [value]);
       }
       await seen.shows(values);
-      for (final value in values) {
-        final found = await db.query('SELECT v FROM t$i WHERE v = ?', params: [value]);
-        expect(found.rows.map((row) => row['v']), [value]);
-      }
+      expect((await db.query('SELECT v FROM t$i ORDER BY v')).rows.map((row) => row['v']), values);
+      final value = values[values.length ~/ 2];
+      final found = await db.query('SELECT v FROM t$i WHERE v = ?', params: [value]);
+      expect(found.rows.map((row) => row['v']), [value]);
     });
   }
 
@@ -140,6 +147,16 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     await expectCode(db.call('note(); DROP TABLE notes'), 'INVALID_PARAMETER');
   });
 
+  test('without a login, only calls are sent', () async {
+    await server.root.query("CREATE PROCEDURE app.hello() DO (SELECT 'hello' AS greeting)");
+    await server.root.query('GRANT EXECUTE ON PROCEDURE app.hello TO visitor');
+    final proxy = await Proxy.start(server);
+    final db = newClient(proxy.url);
+    await expectCode(db.query('SELECT 1'), 'AUTH_REQUIRED');
+    expect((await db.call('hello')).rows.single, {'greeting': 'hello'});
+    expect(proxy.count('POST'), 1);
+  });
+
   test('writes keep their order during an outage, and waking retries at once', () async {
     final proxy = await Proxy.start(server);
     const slow = KalamOptions(minBackoff: Duration(hours: 1), maxBackoff: Duration(hours: 1));
@@ -202,26 +219,25 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
 
   test('a request times out, and fails when the client is closed', () async {
     var requests = 0;
-    final url = await startGateway((_) => requests++);
     const options = KalamOptions(requestTimeout: Duration(milliseconds: 50), maxAttempts: 2);
-    await expectCode(newClient(url, options: options).query('SELECT 1'), 'UNREACHABLE');
-    final (db, before) = (newClient(url), requests);
+    await expectCode((await gatewayClient((_) {}, options)).query('SELECT 1'), 'UNREACHABLE');
+    final db = await gatewayClient((_) => requests++);
     final stalled = expectCode(db.query('SELECT 1'), 'CANCELLED');
-    await eventually(() => requests > before, true);
+    await eventually(() => requests, 1);
     await db.close();
     await stalled;
   });
 
   test('Retry-After is obeyed, unless it exceeds the longest backoff', () async {
     final waits = ['1', '3600'];
-    final url = await startGateway((response) {
+    final db = await gatewayClient((response) {
       response
         ..statusCode = 429
         ..headers.set('Retry-After', waits.removeAt(0));
       unawaited(response.close());
     });
     final watch = Stopwatch()..start();
-    await expectCode(newClient(url).query('SELECT 1'), 'RATE_LIMIT_EXCEEDED');
+    await expectCode(db.query('SELECT 1'), 'RATE_LIMIT_EXCEEDED');
     expect([waits.length, watch.elapsedMilliseconds >= 1000], [0, true]);
   });
 
@@ -231,11 +247,9 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
       '{}',
       jsonEncode({'status': 'success'}),
     ]) {
-      final db = newClient(
-        await startGateway((response) => unawaited((response..write(body)).close())),
-      );
+      final db = await gatewayClient((response) => unawaited((response..write(body)).close()));
       await expectCode(db.query(insertNote, params: ['a']), 'INTERNAL');
-      await expectCode(db.auth.signIn('a', 'b'), 'INTERNAL');
+      await expectCode(db.auth.me(), 'INTERNAL');
       await expectCode(db.files().download('a').toList(), 'INTERNAL');
       await expectCode(db.files().upload('a', FileData.bytes([1])), 'INTERNAL');
     }

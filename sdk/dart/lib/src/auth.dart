@@ -119,7 +119,9 @@ final class KalamAuth {
 
   /// Lists the server's providers. It needs no login.
   Future<List<SignInProvider>> providers() async {
-    final response = await _login.bind().send(Request('GET', '/v1/api/auth/oauth', brief: true));
+    final response = await _login
+        .bind(orVisitor: true)
+        .send(Request('GET', '/v1/api/auth/oauth', brief: true));
     return response.read((json) => [...listOf<Json>(json['providers']!).map(SignInProvider._)]);
   }
 
@@ -140,7 +142,7 @@ final class KalamAuth {
     String? mfaCode,
     String? password,
   }) async {
-    final session = _login.bind();
+    final session = _login.bind(orVisitor: true);
     await session.ready();
     if (link && user == null) throw notSignedIn();
     _ticket = null;

@@ -136,7 +136,7 @@ final class KalamClient {
       json: encodeValue(args) as Json,
       headers: {'Idempotency-Key': requestId ?? newRequestId(), ...groupHeaders(_groupOf(group))},
     );
-    return (await _run(() => request, group, isWrite: true)).first;
+    return (await _run(() => request, group, isWrite: true, orVisitor: true)).first;
   }
 
   /// Returns a live query, which starts when it gets a listener.
@@ -210,8 +210,9 @@ final class KalamClient {
     FutureOr<Request> Function() request,
     String? group, {
     required bool isWrite,
+    bool orVisitor = false,
   }) async {
-    final session = _login.bind();
+    final session = _login.bind(orVisitor: orVisitor);
     final write = isWrite ? _writes.enter((_login.epoch, _groupOf(group))) : null;
     try {
       final response = await _login.transport.send(

@@ -139,7 +139,6 @@ final class Connection {
     try {
       final token = link.token = await link.session.token(refused: _expiredToken);
       if (_link != link) return;
-      if (token == null) throw notSignedIn();
       link.timer = Timer(
         _openTimeout,
         () => _lost(link, unreachable('the server did not respond')),
@@ -231,13 +230,9 @@ final class Connection {
 
   void _lost(_Link link, KalamException error, {bool reconnect = true}) {
     if (_link != link) return;
-    // A token source that returns a refused token again has no other.
-    final canRenew = error.code == 'TOKEN_EXPIRED' && link.token != _expiredToken;
-    if (canRenew && link.token != null) {
+    if (link.token != null && error.code == 'TOKEN_EXPIRED') {
       _expiredToken = link.token;
       reconnect = true;
-    } else if (error.code == 'TOKEN_EXPIRED') {
-      reconnect = false;
     } else if (link.token != null && (error.isRefusal || error.code == 'PERMISSION_DENIED')) {
       _checkLogin(link);
     }

@@ -63,7 +63,10 @@ final class Login {
   bool get isOutside => _outside != null;
 
   /// Returns the credentials for an operation that starts now.
-  Session bind() => Session._(this);
+  ///
+  /// Without a login it fails, unless [orVisitor] is set. Under `kalam dev`, the server would run a
+  /// request without credentials as root.
+  Session bind({bool orVisitor = false}) => Session._(this, orVisitor);
 
   /// Reads the store, unless that has already succeeded.
   Future<void> load() async {
@@ -81,7 +84,7 @@ final class Login {
   Future<KalamUser?> restore() async {
     await load();
     if (_outside != null) {
-      final session = bind();
+      final session = bind(orVisitor: true);
       if (await session.token() == null) {
         _announce(null);
       } else if (state.value?.user == null) {
@@ -312,7 +315,7 @@ final class Login {
 
 /// The login as it was when an operation started.
 final class Session implements Credentials {
-  Session._(this._login) : _epoch = _login.epoch {
+  Session._(this._login, this._orVisitor) : _epoch = _login.epoch {
     // The operation belongs to whoever the token source returns now.
     _firstAnswer = _login._outside?.ask().then((_) {
       _epoch = _login.epoch;
@@ -320,6 +323,7 @@ final class Session implements Credentials {
   }
 
   final Login _login;
+  final bool _orVisitor;
   int _epoch;
   Future<void>? _firstAnswer;
 
@@ -342,26 +346,33 @@ final class Session implements Credentials {
 
   @override
   Future<String?> token({String? refused}) async {
-    if (_login._outside case final outside?) return _outsideToken(outside, refused);
+    final outside = _login._outside;
+    final token = await (outside == null ? _ownToken(refused) : _outsideToken(outside, refused));
+    check();
+    return token == null && !_orVisitor ? throw notSignedIn() : token;
+  }
+
+  Future<String?> _ownToken(String? refused) async {
     await _login.load();
     check();
     final current = _login.tokens;
     if (current == null) return null;
     final isDue = _login._renewAt?.isBefore(DateTime.now()) ?? false;
     if (isDue || current.access == refused) await _login.refresh();
-    check();
     return _login.tokens?.access;
   }
 
   Future<String?> _outsideToken(OutsideTokens outside, String? refused) async {
-    if (_firstAnswer case final answer?) {
-      _firstAnswer = null;
-      await answer;
-    } else {
+    final firstAnswer = _firstAnswer;
+    _firstAnswer = null;
+    await firstAnswer;
+    if (firstAnswer == null || (refused != null && refused == outside.token)) {
       check();
       await outside.ask(expired: refused != null && refused == outside.token);
     }
-    check();
+    if (refused != null && refused == outside.token) {
+      throw KalamException('TOKEN_EXPIRED', 'the token has expired, and getToken has no other');
+    }
     return outside.token;
   }
 }
