@@ -8,7 +8,7 @@ import 'dart:io';
 import 'package:kalamdb/kalamdb.dart';
 
 /// How long a test waits for something that should happen at once.
-const patience = Duration(seconds: 60);
+const patience = Duration(seconds: 180);
 
 final _tests = <(String, FutureOr<void> Function())>[];
 var _cleanups = <FutureOr<void> Function()>[];

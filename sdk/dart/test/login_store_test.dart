@@ -64,8 +64,15 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     store.isLocked = false;
     db.wake();
     await eventually(() => states.events, [guest]);
-    store.edit({'version': 2});
-    await expectCode(userAfterRestart(store), 'LOGIN_STORE_FAILED');
+    expect(store.writes, 1);
+  });
+
+  test('signing out removes a login that can never be read', () async {
+    final store = Keychain()..text = '{"version": 2}';
+    final db = newClient(server.url, store: store);
+    await expectCode(db.auth.restore(), 'LOGIN_STORE_FAILED');
+    await expectCode(db.auth.signOut(), 'LOGIN_STORE_FAILED');
+    expect([await db.auth.restore(), store.text], [null, null]);
   });
 
   test('a new guest is rejected unless it is stored', () async {

@@ -47,7 +47,8 @@ final class KalamAuth {
   Stream<AuthState> get onChange => _login.state.stream;
 
   /// Reads the stored login, and returns its user without asking the server. If the store can't be
-  /// read, it fails with `LOGIN_STORE_FAILED`, and the next operation reads it again.
+  /// read, it fails with `LOGIN_STORE_FAILED`, and the next operation reads it again. Only [signOut]
+  /// replaces such a login.
   Future<KalamUser?> restore() => _login.restore();
 
   /// Asks the server for the user's account, and updates [user].

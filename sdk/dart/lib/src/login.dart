@@ -52,7 +52,6 @@ final class Login {
   var _storedOwners = <String>{};
   DateTime? _renewAt;
   var _isLoaded = false;
-  var _hasOutsideUser = false;
   var _lastStarted = 0;
   var _lastApplied = 0;
   Future<void>? _loading;
@@ -75,6 +74,7 @@ final class Login {
 
   Future<void> _read() async {
     final stored = await _store!.read(Tokens.decode);
+    if (_isLoaded) return; // the user has signed out meanwhile
     _isLoaded = true;
     _storedOwners = {?stored?.owner};
     _keep(stored, isNew: false);
@@ -125,10 +125,9 @@ final class Login {
     if (_outside case OutsideTokens(isRecent: false) && final outside) await outside.ask();
   }
 
-  void _outsideUserChanged() {
-    if (_hasOutsideUser) _endEpoch(loginChanged());
-    _hasOutsideUser = _outside!.token != null;
-    if (!_hasOutsideUser) return _announce(null);
+  void _outsideUserChanged({required bool isFirst}) {
+    if (!isFirst) _endEpoch(loginChanged());
+    if (_outside!.token == null) return _announce(null);
     state.value = null;
     if (state.hasListener) _findState();
     onTokens?.call();
@@ -242,17 +241,22 @@ final class Login {
   /// Ends the login here at once, and then in the store and on the server.
   Future<void> signOut({required bool everywhere}) async {
     final number = ++_lastStarted;
-    if (!_isLoaded) await load();
+    final loading = _isLoaded ? null : load();
+    if (loading != null) {
+      // Signing out is the way to get rid of a login that can never be read.
+      await loading.onError<KalamException>((_, _) => _storedOwners = {'unknown'});
+      _isLoaded = true;
+    }
     final old = tokens;
     final outsideToken = _outside?.token;
     if (number > _lastApplied) _lastApplied = number;
     _candidate = null;
     _outside?.signOut();
-    _hasOutsideUser = false;
     _endEpoch(loginChanged());
     _keep(null);
     await Future.wait([
       _save(),
+      ?loading, // if it has failed, the server is not notified
       if (old != null) _endOnServer(old, everywhere),
       if (outsideToken != null && everywhere) _postLogout(outsideToken, everywhere),
     ]);

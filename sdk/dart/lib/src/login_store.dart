@@ -67,11 +67,14 @@ final class GuardedStore {
 
   /// The store's text, or null if that is unknown because a write has failed.
   ({String? text})? _content;
+  var _hasWritten = false;
 
   /// Returns the parsed login, or null if there is none.
   Future<T?> read<T>(T Function(String) parse) => _guard('read', () async {
     final text = await _store.read();
-    return text == null ? null : parse(text);
+    final login = text == null ? null : parse(text);
+    if (!_hasWritten) _content = (text: text);
+    return login;
   });
 
   /// Stores what [current] returns once the earlier writes have ended. Even a write that has
@@ -81,6 +84,7 @@ final class GuardedStore {
       final content = (text: current());
       if (content == _content) return;
       _content = null;
+      _hasWritten = true;
       await _store.write(content.text);
       _content = content;
     });

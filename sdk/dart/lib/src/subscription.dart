@@ -58,6 +58,7 @@ final class Subscription {
 
   Future<void> _join(Session session) async {
     try {
+      if (_connection.login.transport.isClosed) throw clientClosed();
       await session.ready();
       session.check();
       if (!_isEnded) _connection.add(this);
@@ -170,7 +171,10 @@ final class Subscription {
 
   void _batch(List<Json> batch, Json control) {
     final rows = _rows ??= RowSet(_schema!, _request.lastRows);
-    if (_window.isWaiting) return _older(rows, batch, hasMore: control['has_more'] == true);
+    // Rows that were asked for before a resync may arrive after it.
+    if (_window.isWaiting || (_hasSnapshot && batch.isNotEmpty)) {
+      return _older(rows, batch, hasMore: control['has_more'] == true);
+    }
     rows.addAll(batch);
     if (control['status'] != 'ready') return _send('next_batch');
     _noteReady();
@@ -198,7 +202,7 @@ final class Subscription {
     }
     _isRegaining = false;
     _publish();
-    _window.answered(hasMore: hasMore);
+    if (_window.isWaiting) _window.answered(hasMore: hasMore);
     _requestOlder();
   }
 

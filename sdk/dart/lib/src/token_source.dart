@@ -15,7 +15,7 @@ final class OutsideTokens {
 
   final TokenSource _source;
   final Duration _timeout;
-  final void Function() _onUserChange;
+  final void Function({required bool isFirst}) _onUserChange;
   final _age = Stopwatch();
   var _lastStarted = 0;
   var _lastAnswered = 0;
@@ -45,12 +45,13 @@ final class OutsideTokens {
       if (changed) throw loginChanged();
       return;
     }
+    final isFirst = _lastAnswered == 0;
     _lastAnswered = number;
     token = answer;
     _age
       ..reset()
       ..start();
-    if (changed) _onUserChange();
+    if (changed) _onUserChange(isFirst: isFirst);
   }
 
   /// Treats the current token, and the answers of running calls, as nobody's.

@@ -64,7 +64,7 @@ final class SignInResult {
   final List<String> warnings;
 }
 
-/// The tokens of a login. docs/format/client-store.md describes their stored form.
+/// The tokens of a login. docs/format/dart-login.md describes their stored form.
 final class Tokens {
   /// Reads the server's response to a sign-in, or the stored form.
   Tokens(this._json)
