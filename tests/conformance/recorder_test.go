@@ -9,7 +9,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -22,6 +24,7 @@ type recorder struct {
 	url       string
 	root      *blackbox.Client
 	batchSize int
+	choice    int // the index of the alternatives to send
 	user      string
 
 	// The scenarios share a server, so each gets its own namespace, user and groups. The names
@@ -40,15 +43,19 @@ type recorder struct {
 	unread   []object // frames of other subscriptions than the awaited one
 }
 
+var recordings atomic.Int64
+
 // record returns the scenario with the server's frames and responses, and with its own values
-// for the seqs and cursors in all steps. number must differ between scenarios.
-func record(ctx context.Context, root *blackbox.Client, s *scenario, number int) (*scenario, error) {
-	r := &recorder{url: root.URL, root: root, batchSize: s.BatchSize, token: firstAccess,
+// for the seqs and cursors in all steps. choice selects among alternatives.
+func record(ctx context.Context, root *blackbox.Client, s *scenario, choice int) (*scenario, error) {
+	r := &recorder{url: root.URL, root: root, batchSize: s.BatchSize, choice: choice,
+		token:  firstAccess,
 		logins: 1, actual: map[string]string{}, tokens: map[string]string{},
 		ids: map[string]string{}, accepted: map[string]bool{}}
 	var forth, back []string
+	number := strconv.FormatInt(36+recordings.Add(1)%1000, 36) // two digits
 	for _, name := range []string{"app.", user, "room-"} {
-		own := fmt.Sprintf("%c%02d%s", name[0], number, name[3:])
+		own := name[:1] + number + name[3:]
 		forth, back = append(forth, name, own), append(back, own, name)
 	}
 	r.toServer, r.fromServer = strings.NewReplacer(forth...), strings.NewReplacer(back...)
@@ -197,21 +204,23 @@ func (r *recorder) actualValue(key string, v any) any {
 	return v
 }
 
-// wireText returns a frame or body for the server, with the first of all alternatives.
-func (r *recorder) wireText(o object) string {
-	first := func(v any) any {
-		if options := field[[]any](v, either); options != nil {
-			return options[0]
-		}
-		return v
+// choose returns the recording's choice among a value's alternatives.
+func (r *recorder) choose(v any) any {
+	if options := field[[]any](v, either); options != nil {
+		return options[min(r.choice, len(options)-1)]
 	}
+	return v
+}
+
+// wireText returns a frame or body as the server gets it.
+func (r *recorder) wireText(o object) string {
 	o = transform(o, func(_ string, v any) any {
 		if list, ok := v.([]any); ok {
 			for i := range list {
-				list[i] = first(list[i])
+				list[i] = r.choose(list[i])
 			}
 		}
-		return first(v)
+		return r.choose(v)
 	})
 	o = transform(o, func(_ string, v any) any {
 		if text, ok := v.(string); ok {
@@ -243,7 +252,7 @@ func (r *recorder) post(ctx context.Context, request object) (object, error) {
 	if path == pathSQL {
 		req.Header.Set("Authorization", "Bearer "+r.tokens[r.token])
 	}
-	if request["retry"] != nil {
+	if r.choose(request["retry"]) == true {
 		req.Header.Set("X-Retry", "true")
 	}
 	resp, err := http.DefaultClient.Do(req)

@@ -25,28 +25,44 @@ const firstSeq = 1<<53 + 3
 func TestServer_sendsWhatTheScenariosRecord_system(t *testing.T) {
 	server := testkit.Start(t)
 	server.RequireTestSecret(t)
-	scenarios := loadScenarios(t)
-	runConcurrently(t, scenarios, func(t *testing.T, s *scenario) {
+	runConcurrently(t, loadScenarios(t), func(t *testing.T, s *scenario) {
 		ctx, cancel := patience(t.Context(), t)
 		defer cancel()
-		recorded, err := record(ctx, server.Root(), s, slices.Index(scenarios, s))
-		if err != nil {
-			t.Fatal(err)
-		}
-		renameVariables(recorded)
-		if os.Getenv("KALAM_REWRITE") == "1" {
-			if err := os.WriteFile(s.path(), formatScenario(recorded), 0o644); err != nil {
+		for choice := range countChoices(s) {
+			recorded, err := record(ctx, server.Root(), s, choice)
+			if err != nil {
 				t.Fatal(err)
 			}
-			return
-		}
-		for i := range s.Steps {
-			if got, want := masked(recorded.Steps[i]), masked(s.Steps[i]); got != want {
-				t.Errorf("step %d differs; if that is intended, run this test with KALAM_REWRITE=1"+
-					"\n got %s\nwant %s", i+1, got, want)
+			renameVariables(recorded)
+			if choice == 0 && os.Getenv("KALAM_REWRITE") == "1" {
+				s = recorded
+				if err := os.WriteFile(s.path(), formatScenario(s), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for i := range s.Steps {
+				if got, want := masked(recorded.Steps[i]), masked(s.Steps[i]); got != want {
+					t.Errorf("step %d differs; if that is intended, run this test with KALAM_REWRITE=1"+
+						"\n got %s\nwant %s", i+1, got, want)
+				}
 			}
 		}
 	})
+}
+
+// countChoices returns the length of the longest list of alternatives for the client, at least 1.
+// The server must respond to all of them alike.
+func countChoices(s *scenario) int {
+	n := 1
+	for _, step := range s.Steps {
+		transform(object{"client": step.Client, "request": step.Request}, func(key string, v any) any {
+			if options, ok := v.([]any); ok && key == either {
+				n = max(n, len(options))
+			}
+			return v
+		})
+	}
+	return n
 }
 
 // transform replaces the step's objects with transformed copies.
