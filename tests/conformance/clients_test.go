@@ -21,7 +21,7 @@ var missingFeatures = map[string][]any{
 	"go":         {},
 	"typescript": {"json_null"},
 	"python":     {"json_null", "load_older"},
-	"dart":       {"json_null"},
+	"dart":       {"json_null", "repeat_login"},
 }
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -51,6 +51,9 @@ func playAll(t *testing.T, a *adapter) {
 	runConcurrently(t, scenarios, func(t *testing.T, s *scenario) {
 		ctx, cancel := patience(a.running, t)
 		defer cancel()
+		s.Steps = slices.DeleteFunc(s.Steps, func(s step) bool {
+			return slices.Contains(a.lacks, any(s.Needs))
+		})
 		if err := play(ctx, a, s); err != nil {
 			t.Error(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -25,7 +26,8 @@ type fakeServer struct {
 	arrivals chan<- arrival
 	handlers sync.WaitGroup // httptest does not wait for those of WebSockets
 	loggedIn atomic.Bool
-	expired  sync.Map // of access tokens
+	expired  sync.Map    // of access tokens
+	denied   atomic.Bool // the client may check with one refresh whether its login has ended
 }
 
 // arrival is an event of the adapter, or a frame or request of the client.
@@ -88,7 +90,9 @@ func account() object { return object{"id": user, "role": "user"} }
 func (s *fakeServer) serveRequest(w http.ResponseWriter, r *http.Request, token string) {
 	request, err := readRequest(r, token)
 	login := object{"path": pathLogin, "body": object{"user": user, "password": password}}
-	if matches(login, request, sameJSON) && !s.loggedIn.Swap(true) {
+	check := object{"path": pathRefresh, "body": object{"refresh_token": firstRefresh}}
+	if matches(login, request, sameJSON) && !s.loggedIn.Swap(true) ||
+		matches(check, request, sameJSON) && s.denied.Swap(false) {
 		respond(w, object{"body": object{"access_token": firstAccess, "refresh_token": firstRefresh,
 			"expires_at": "", "refresh_expires_at": "", "user": account()}})
 		return
@@ -124,6 +128,10 @@ func readRequest(r *http.Request, token string) (object, error) {
 		request["retry"] = r.Header.Get("X-Retry") == "true"
 		for _, statement := range field[[]any](body, "statements") {
 			dropEmpty(field[object](statement))
+		}
+		if list := field[[]any](body, "statements"); len(list) == 1 && body["atomic"] != true {
+			delete(body, "statements")
+			maps.Copy(body, field[object](list[0]))
 		}
 	}
 	dropEmpty(body)

@@ -95,6 +95,10 @@ func (p *player) note(kind string, v any) {
 }
 
 func (p *player) act(ctx context.Context, s step) error {
+	if s.Server["reason"] == "access_revoked" ||
+		field[string](s.Close, "reason", "code") == "PERMISSION_DENIED" {
+		p.server.denied.Store(true)
+	}
 	switch {
 	case s.App != nil:
 		return p.command(s.App)

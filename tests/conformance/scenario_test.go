@@ -26,7 +26,8 @@ type scenario struct {
 }
 
 type step struct {
-	Note string `json:"note,omitempty"`
+	Note  string `json:"note,omitempty"`
+	Needs string `json:"needs,omitempty"`
 
 	// The app's side.
 	App  object `json:"app,omitempty"`

@@ -80,6 +80,7 @@ func masked(s step) string {
 		}
 		return v
 	})
+	delete(s.Server, "row_seq") // a window has it if another user has written meanwhile
 	return encode(s)
 }
 
