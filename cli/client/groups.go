@@ -54,7 +54,7 @@ func (s *Subscription) reachedLocked(f *frame) {
 	if s.place.told == nil {
 		s.place.told = make(map[string]clock.Seq)
 	}
-	s.place.told[group] = clock.Seq(f.Seq)
+	s.place.told[group] = max(s.place.told[group], clock.Seq(f.Seq)) // 0 means that it has no seq
 }
 
 // groupOf returns the group whose row a change is about. left says that it is about all of them,

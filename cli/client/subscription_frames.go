@@ -99,6 +99,9 @@ func (s *Subscription) handleLocked(f *frame) {
 	case wire.TypeResync:
 		s.restartLocked(f.Reason)
 	case wire.TypeUnsubscribed:
+		if f.Cursor != "" {
+			s.progressLocked(f)
+		}
 		code := endCode(f.Reason)
 		s.refusedLocked(code, endMessage(f.Reason), code.Info().Retryable)
 	case wire.TypeError:
