@@ -5,13 +5,13 @@ servers='e2e rolling simulated scenarios race-quick'
 sampled='go-processes go-cluster go-long race-slow race-raft race-cluster'
 
 # .ci/run
-gate="test-programs verify lint-clients test $servers
-    smoke-typescript smoke-python smoke-mysql smoke-browser $sampled"
+gate="test-programs verify lint-clients lint-dart test $servers
+    smoke-typescript smoke-python smoke-dart smoke-mysql smoke-browser $sampled"
 
 # make test-system, make test-packages and make test-all
 system="$servers $sampled upgrade-old"
 packages='mysqld go-packages short-bucket emulators test-release short-bench official duckdb site
-    sdk test-console example providers nextjs phone mysql-clients python python-chat native-packages'
+    sdk test-console example providers nextjs phone mysql-clients python python-chat dart native-packages'
 all="verify lint-clients test $system $packages
     test-six-nodes mysql-clients-oracle mysql-suites model-names real-model moving verify-uploads
     crash-files crash-flows fuzz noisy greedy live-calls recovery slow-bucket soak"
@@ -20,6 +20,7 @@ all="verify lint-clients test $system $packages
 required_programs() {
     case $1 in
     mysqld) [ -n "${KALAM_MYSQLD:-}" ] || echo micromamba ;;
+    dart | lint-dart | smoke-dart) command -v dart > /dev/null || echo micromamba ;;
     race*) echo "${CC:-cc}" ;;
     official) echo cargo ;;
     native-packages) echo xz ;;

@@ -16,8 +16,9 @@ func TestClients_haveTheVersionOfTheChangelog(t *testing.T) {
 	want := first("CHANGELOG.md", `(?m)^## (\d+\.\d+\.\d+)`)
 	for _, name := range []string{
 		"sdk/typescript/package.json", "sdk/typescript/package-lock.json", "sdk/python/pyproject.toml",
+		"sdk/dart/pubspec.yaml",
 	} {
-		if got := first(name, `\bversion"?(?::| =) "(\d+\.\d+\.\d+)`); got != want {
+		if got := first(name, `\bversion"?(?::| =) "?(\d+\.\d+\.\d+)`); got != want {
 			t.Errorf("%s has version %s; set it to %s, as in CHANGELOG.md", name, got, want)
 		}
 	}

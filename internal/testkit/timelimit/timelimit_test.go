@@ -23,6 +23,7 @@ func TestPatience_isTheSameInAllLanguages(t *testing.T) {
 	for file, format := range map[string]string{
 		"sdk/typescript/test/patience.mjs": "patience = %.0f_000;",
 		"sdk/python/tests/harness.py":      "PATIENCE = %.1f ",
+		"sdk/dart/test/harness.dart":       "patience = Duration(seconds: %.0f);",
 	} {
 		want := fmt.Sprintf(format, timelimit.Patience.Seconds()/timelimit.Slower)
 		text, err := os.ReadFile("../../../" + file)

@@ -22,6 +22,7 @@ var small = map[string]string{
 	"tests/go.mod": "module " + prefix + "tests\n",
 
 	"sdk/python/pyproject.toml": "[project]\nname = \"kalamdb\"\nversion = \"0.1.0\"\n",
+	"sdk/dart/pubspec.yaml":     "name: kalamdb\nversion: 0.1.0\n",
 
 	"sdk/typescript/package.json": `{
   "name": "@kalamdb/client",
@@ -105,6 +106,9 @@ func TestRelease(t *testing.T) {
 	}
 	if text := git("show", "v0.2.0:sdk/python/pyproject.toml"); !strings.Contains(text, `version = "0.2.0"`) {
 		t.Errorf("pyproject.toml lacks the version of the release:\n%s", text)
+	}
+	if text := git("show", "v0.2.0:sdk/dart/pubspec.yaml"); !strings.Contains(text, "version: 0.2.0") {
+		t.Errorf("pubspec.yaml lacks the version of the release:\n%s", text)
 	}
 	for name, count := range map[string]int{"package.json": 1, "package-lock.json": 2} {
 		text := git("show", "v0.2.0:sdk/typescript/"+name)

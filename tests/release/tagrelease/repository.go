@@ -145,14 +145,16 @@ func (r repository) commit(version string, modules []*module) (commit string, er
 var (
 	npmVersion    = regexp.MustCompile(`("name": "@kalamdb/client",\s+"version": ")[^"]*`)
 	pythonVersion = regexp.MustCompile(`(name = "kalamdb"\s+version = ")[^"]*`)
+	dartVersion   = regexp.MustCompile(`(?m)^(version: ).*`)
 )
 
-// versionClients gives the TypeScript and Python clients the version of the release.
+// versionClients gives the TypeScript, Python and Dart clients the version of the release.
 func (r repository) versionClients(version string) error {
 	for name, pattern := range map[string]*regexp.Regexp{
 		"sdk/typescript/package.json":      npmVersion,
 		"sdk/typescript/package-lock.json": npmVersion,
 		"sdk/python/pyproject.toml":        pythonVersion,
+		"sdk/dart/pubspec.yaml":            dartVersion,
 	} {
 		text, err := r.file(name)
 		if err != nil {
