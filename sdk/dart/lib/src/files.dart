@@ -83,7 +83,8 @@ final class KalamFiles {
   }
 
   /// Returns a signed URL that needs no credentials, for example for `Image.network`. It lasts an
-  /// hour by default, and at most seven days. With a [width], it shows a thumbnail.
+  /// hour by default, and at most seven days. With a [width] of 64, 160, 320, 640 or 1280, it
+  /// shows a thumbnail.
   Future<Uri> link(String id, {Duration? expires, int? width}) async {
     const widths = [64, 160, 320, 640, 1280];
     if (width != null && !widths.contains(width)) {

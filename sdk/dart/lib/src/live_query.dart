@@ -49,7 +49,8 @@ final class LiveQuery<T> extends Stream<List<T>> {
   }
 
   /// Returns the same live query with converted rows. A row is converted once, so an unchanged row
-  /// stays the identical object.
+  /// stays the identical object. If [convert] throws, that result is an error event, and the query
+  /// goes on.
   LiveQuery<R> mapRows<R>(R Function(T row) convert) {
     final converted = Expando<List<R>>();
     return LiveQuery._(_feed, (row) => (converted[row] ??= [convert(_convert(row))]).single);
