@@ -126,6 +126,25 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     expect((await other.signIn('new@example.com', '$password 3')).id, 'ana');
   });
 
+  test('an unproven address needs its password, and can be disowned', () async {
+    final auth = client().auth;
+    for (final user in ['ben', 'mallory']) {
+      final token = await mailed(
+        r'(verify_[\w-]{40,})',
+        () => client().auth.signUp(user, password, email: '$user@example.com'),
+      );
+      await auth.verifyEmail(token);
+    }
+    await auth.disownAccount(
+      await mailed(r'(reset_[\w-]{40,})', () => auth.requestPasswordReset('mallory@example.com')),
+    );
+    expect((await client().auth.signIn('mallory', password)).email, null);
+    const email = 'ben@example.com';
+    final code = await mailed(r'sign in: (\d{6}) ', () => auth.requestCode(email));
+    await expectCode(auth.confirmCode(email, code, askPassword: true), 'PASSWORD_REQUIRED');
+    expect((await auth.confirmCode(email, code, password: password)).user.id, 'ben');
+  });
+
   final upgrades = <String, Future<SignInResult?> Function(KalamClient)>{
     'a password': (db) => db.auth.upgradeGuest('guest1@example.com', password),
     'a mailed code': (db) async => db.auth.confirmCode(
