@@ -16,7 +16,7 @@ function breakStorages(phone, failing) {
 }
 
 test("the start after an app was ended", async (t) => {
-  const server = await appServer(t, "CREATE TABLE app.m (id INT PRIMARY KEY)", { KALAMDB_AUTH_GUESTS: "true", KALAMDB_AUTH_SIGNUP_RATE: "100000" });
+  const server = await appServer(t, "CREATE TABLE app.m (id INT PRIMARY KEY)", { KALAMDB_AUTH_GUESTS: "true", KALAMDB_AUTH_SIGNUP: "true", KALAMDB_AUTH_SIGNUP_RATE: "100000" });
   t.mock.method(console, "warn", () => undefined);
 
   /** Returns a phone with a guest who has an unsent write. */
@@ -137,6 +137,82 @@ test("the start after an app was ended", async (t) => {
   await atEachStep("during a deletion whose response is lost", deleteAccount((send) => send().then(lost)), checkDeletion);
   await atEachStep("during a deletion that never arrives", deleteAccount(lost), checkDeletion);
   await atEachStep("during a deletion that is refused", deleteAccount(() => Response.json(refusal, { status: 403 })), checkDeletion);
+
+  for (const user of ["guest", "member"]) {
+    /** Returns a phone whose user has an unsent write, and has got no response to the deletion of their account. */
+    const afterDeletion = async (t, respond) => {
+      const phone = phoneOf(t, server);
+      const signedIn = user === "guest" ? phone.db.signInAsGuest() : phone.db.signup(`user-${crypto.randomUUID()}`, secret);
+      phone.guest = (await signedIn).id;
+      await queueWrite(phone);
+      await assert.rejects(deleteAccount(respond)(phone), { code: "UNREACHABLE" });
+      answerAsBen(phone);
+      return phone;
+    };
+
+    await t.test(`has nothing of an erased ${user} if another user has signed in before the device knew`, async (t) => {
+      const phone = await afterDeletion(t, (send) => send().then(lost));
+      assert.equal((await phone.db.login("ben", secret)).id, "ben");
+      assert.equal(await phone.restart(), "ben");
+      await until(() => !hasWrite(phone) && phone.cleared.includes(phone.guest), "no unsent write");
+    });
+
+    await t.test(`has the writes of a ${user} whose deletion never arrived, after another user has signed in`, async (t) => {
+      const phone = await afterDeletion(t, lost);
+      await phone.db.login("ben", secret);
+      assert.equal(await phone.restart(), "ben");
+      assertKept(phone);
+    });
+  }
+
+  /** Makes a change that only the store records, and starts the app with a store that can't be read until `recover`. */
+  const missedAtStart = async (t, change) => {
+    const phone = await guestPhone(t);
+    answerAsBen(phone);
+    breakStorages(phone, ["keychain"]);
+    await change(phone);
+    phone.storeIsReadable = false;
+    assert.equal(await phone.restart(), phone.guest);
+    phone.db.onAuth((user) => (phone.user = user?.id));
+    phone.recover = () => {
+      phone.storeIsReadable = true;
+      phone.db.wake();
+    };
+    return phone;
+  };
+  const failedLogout = async (phone) => {
+    const { device, device: { storage: { removeItem } } } = phone;
+    device.online = false;
+    device.storage.removeItem = () => Promise.reject(new Error("disk I/O error"));
+    await assert.rejects(phone.db.logout());
+    phone.kill();
+    device.online = true;
+    phone.cleared.length = 0;
+    device.storage.removeItem = removeItem;
+    assert.ok(hasWrite(phone));
+  };
+
+  await t.test("completes a logout once the store can be read", async (t) => {
+    const phone = await missedAtStart(t, failedLogout);
+    phone.recover();
+    await assertDeleted(phone);
+  });
+
+  await t.test("deletes the data of a logout once the store can be read, but not of a user who has signed in since", async (t) => {
+    const phone = await missedAtStart(t, failedLogout);
+    await phone.db.login("ben", secret);
+    phone.recover();
+    await until(() => !hasWrite(phone) && phone.cleared.length > 0, "no unsent write");
+    assert.deepEqual([phone.user, phone.cleared], ["ben", [phone.guest]]);
+  });
+
+  await t.test("signs a replaced user out once the store can be read", async (t) => {
+    const phone = await missedAtStart(t, ({ db }) => db.login("ben", secret));
+    phone.recover();
+    await until(() => phone.user === undefined && phone.keychain.items.size === 0, "no login");
+    assert.equal(await phone.restart(), undefined);
+    assertKept(phone);
+  });
 
   for (const [name, signIn] of Object.entries({
     login: (db) => db.login("ben", secret),

@@ -29,7 +29,7 @@ export const cantWrite = (operation) => operation !== "get";
  */
 export function phoneOf(t, server) {
   const [device, keychain] = [new Device(t, server), storageOf()];
-  const phone = { device, keychain, cleared: [], storeIsWritable: true, onStep: () => undefined };
+  const phone = { device, keychain, cleared: [], storeIsWritable: true, storeIsReadable: true, onStep: () => undefined };
   phone.start = () => {
     let isAlive = true;
     const checkAlive = () => {
@@ -44,7 +44,8 @@ export function phoneOf(t, server) {
     };
     const untilKilled = (storage) => Object.fromEntries(["getItem", "setItem", "removeItem", "getAllKeys"].map((name) =>
       [name, (key, value) => step(`${name} ${key}`, () => {
-        if (storage !== keychain && !phone.storeIsWritable && !name.startsWith("get")) throw new Error("disk I/O error");
+        const works = phone.storeIsReadable && (phone.storeIsWritable || name.startsWith("get"));
+        if (storage !== keychain && !works) throw new Error("disk I/O error");
         return storage[name](key, value);
       })]));
     const db = device.client({
@@ -58,7 +59,7 @@ export function phoneOf(t, server) {
     };
     return db;
   };
-  /** Starts the app again with storages that work, and returns the id of the first user that it reports. */
+  /** Starts the app again with storages that can be written, and returns the id of the first user that it reports. */
   phone.restart = () => {
     phone.kill();
     keychain.fails = () => false;

@@ -6,7 +6,7 @@ import type { User, WireTokens } from "../wire.js";
 import { withEviction, type EvictionStep } from "./eviction.js";
 import { GuardedStore, silenceMs } from "./guarded-store.js";
 import { LoginItem } from "./login-item.js";
-import { LogoutRecord, type Deletion } from "./logout-record.js";
+import { LogoutRecord, type Deletion, type Logouts } from "./logout-record.js";
 import { PendingLogouts } from "./pending-logouts.js";
 import { SavedLogin } from "./saved-login.js";
 import type { Account, Session } from "./session.js";
@@ -92,7 +92,11 @@ export class AccountChanges {
     // Every sign-in ends with the function from `expect`, and its callers accept a promise.
     const expect = login.expect.bind(login);
     login.expect = (first) => this.savingFirst(saved, expect(first));
-    if (record.loading) void Promise.all([login.loading, record.loading]).then(() => this.resume());
+    if (!record.loading) return;
+    Promise.all([login.loading, record.loading]).then(() => {
+      this.resume(record.state);
+      return saved.isOnPhone ? this.applyMissedRecord() : undefined;
+    }).catch((thrown) => warn(asError(thrown).message));
   }
 
   /** The store's user is signed in, so nothing of theirs is to be deleted. They stay in `signedOut` until their new login is saved. */
@@ -105,7 +109,8 @@ export class AccountChanges {
   /** Logs out if the server has erased the account, as it was asked to. Release 0.5 gives no reason, so the data then stays. */
   noteLoginEnd(error: KalamError): void {
     if (!this.current || this.record.state.erasing !== this.current || error.reason !== "account_deleted") return;
-    this.erased = this.logout();
+    // The login has already ended, and a logout would cancel a sign-in that has started.
+    this.erased = this.lastStarted > this.lastApplied ? this.forgetUser() : this.logout();
     this.erased.catch((thrown) => warn(asError(thrown).message));
   }
 
@@ -135,20 +140,28 @@ export class AccountChanges {
   }
 
   async logout(): Promise<void> {
+    const { login } = this.host;
+    if (login.loading) await login.loginRead(); // the saved login is the one to end
+    return this.endLogin(this.forgetUser());
+  }
+
+  /** Records that the last user has logged out, and deletes their data. */
+  private async forgetUser(): Promise<void> {
+    const session = this.host.takeSession();
+    this.current = undefined;
+    if (!session) return;
+    const deletion = { store: storeName(this.host.settings, session.account), user: session.account.id };
+    this.record.change(({ signedOut, deleting }) =>
+      ({ signedOut: [...signedOut, deletion.store], deleting: [...deleting, deletion], erasing: undefined }));
+    return this.deleteData(deletion, session.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed")));
+  }
+
+  /** Ends the login on the device and on the server. It also waits for `wiped`, the deletion of the user's data. */
+  private async endLogin(wiped?: Promise<void>): Promise<void> {
     const { host, record, savedLogin, pendingLogouts } = this;
     const { login } = host;
-    if (login.loading) await login.loginRead(); // the saved login is the one to end
-    const session = host.takeSession();
     const { tokens } = login;
-    this.current = undefined;
     this.lastApplied = ++this.lastStarted;
-    let wiped: Promise<void> | undefined;
-    if (session) {
-      const deletion = { store: storeName(host.settings, session.account), user: session.account.id };
-      record.change(({ signedOut, deleting }) =>
-        ({ signedOut: [...signedOut, deletion.store], deleting: [...deleting, deletion], erasing: undefined }));
-      wiped = this.deleteData(deletion, session.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed")));
-    }
     const saveToken = (): Promise<void> | undefined => tokens && pendingLogouts?.add(tokens);
     // A page may be left right after the call, so only a phone waits.
     const recorded = this.recorded = savedLogin?.isOnPhone ? record.confirm().then(saveToken) : Promise.resolve(void saveToken());
@@ -201,6 +214,7 @@ export class AccountChanges {
         this.lastApplied = Math.max(number, this.lastApplied);
         return result;
       };
+      if (this.record.state.erasing && this.host.login.tokens && isWanted()) await this.checkErasure();
       const isGuest = saved.isOnPhone && response.user?.guest; // a guest has no other credential, so theirs must be saved
       if (!isWanted() || !response.access_token || (!isGuest && this.replacedBy(response.user).length === 0)) return signIn();
       const parser = new Login({ ...this.host.settings, onTokens: undefined }, undefined);
@@ -212,6 +226,13 @@ export class AccountChanges {
         return this.recordFirst(response.user, asError(thrown), signIn);
       }
     };
+  }
+
+  /** Only the account's own token can tell whether it was erased, so this must succeed before a sign-in replaces that. */
+  private async checkErasure(): Promise<void> {
+    await this.host.login.refresh().catch((thrown: unknown) => {
+      if (!isRefusal(thrown)) throw thrown; // noteLoginEnd has seen a refusal
+    });
   }
 
   /** Calls `signIn` once the record has the logins that it replaces. Throws `failure` if that can't be saved. */
@@ -254,8 +275,8 @@ export class AccountChanges {
   }
 
   /** Continues what an earlier start has left unfinished. */
-  private resume(): void {
-    const { host, record: { state } } = this;
+  private resume(state: Omit<Logouts, "signedOut">): void {
+    const { host } = this;
     const open = host.stores();
     if (!open || host.signal.aborted) return;
     for (const deletion of state.deleting) {
@@ -265,6 +286,22 @@ export class AccountChanges {
     }
     // Any request shows whether the account still exists, so a failure of this one does not matter.
     if (state.erasing && host.login.tokens) host.login.me({ repeatable: true, signal: host.signal }).catch(() => undefined);
+  }
+
+  /** A phone whose store can't be read at the start trusts its keychain. This applies the store's record once it can be read. */
+  private async applyMissedRecord(): Promise<void> {
+    const missed = await this.record.missedAtStart();
+    if (!missed || this.host.signal.aborted) return;
+    const { current, record } = this;
+    const usesSavedLogin = current !== undefined && this.lastApplied === 0;
+    const others = missed.deleting.filter(({ store }) => store !== current);
+    const erasing = usesSavedLogin && missed.erasing === current ? current : record.state.erasing;
+    record.change(({ deleting }) => ({ deleting: [...deleting, ...others], erasing }));
+    this.resume({ deleting: others, erasing });
+    if (!usesSavedLogin || !missed.signedOut.includes(current)) return;
+    if (others.length < missed.deleting.length) return this.logout();
+    record.change(({ signedOut }) => ({ signedOut: [...signedOut, current] }));
+    return this.endLogin(); // another user has replaced them, so their unsent writes stay
   }
 
   /** Lets the application delete its own files, and removes the deletion from the record if all has succeeded. */

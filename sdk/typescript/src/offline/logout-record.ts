@@ -45,6 +45,11 @@ export class LogoutRecord {
   private copy: LoginItem | undefined;
   private loadingCopy: Promise<void> | undefined;
   private mayHaveCopy = false;
+  /** The number of the copy that was found at the start. */
+  private copyNumber = 0;
+  private firstReadFailed = false;
+  /** The read that repeats the first one, while it is in progress or once it has succeeded. */
+  private rereading: Promise<string | null | undefined> | undefined;
   private failures = 0;
 
   constructor(store: Store | undefined, evictionSteps: () => EvictionStep[], private readonly signal: AbortSignal, private readonly lifecycle: Lifecycle) {
@@ -79,6 +84,7 @@ export class LogoutRecord {
     this.copy ??= copy;
     return this.loadingCopy ??= inTime(Promise.resolve(copy.read())).then((text) => {
       this.mayHaveCopy = Boolean(text);
+      this.copyNumber = parseRecord(text)?.number ?? 0;
       this.adoptIfNewer(text);
     }).catch((thrown) => {
       this.mayHaveCopy = true;
@@ -88,20 +94,42 @@ export class LogoutRecord {
     });
   }
 
+  /** If the store could not be read at the start, waits until it can, and returns its record unless the copy was newer. */
+  async missedAtStart(): Promise<Logouts | undefined> {
+    for (let failures = 1; this.firstReadFailed && !this.signal.aborted; failures++) {
+      try {
+        const record = parseRecord(await this.reread());
+        return record && record.number >= this.copyNumber ? record.state : undefined;
+      } catch (thrown) {
+        if (this.rereading) throw thrown; // the record is damaged
+        await sleep(retryBackoff.after(failures), this.signal, this.lifecycle).catch(() => undefined); // the client was closed
+      }
+    }
+    return undefined;
+  }
+
+  private reread(): Promise<string | null | undefined> {
+    return this.rereading ??= Promise.resolve(this.storage!.getItem(key)).catch((thrown: unknown) => {
+      this.rereading = undefined;
+      throw thrown;
+    });
+  }
+
   private async load(storage: KeyValueStorage): Promise<void> {
     try {
       this.adoptIfNewer(await storage.getItem(key));
     } catch (thrown) {
+      this.firstReadFailed = true;
       warn(`this device's store can't tell whether a logout is unfinished: ${asError(thrown).message}`);
     }
     this.loading = undefined;
   }
 
   private adoptIfNewer(text: string | null | undefined): void {
-    const { format, number = 0, signedOut, deleting, erasing } = JSON.parse(text ?? "{}") as Logouts & { format?: number; number?: number };
-    if (format !== 1 || number < this.number) return;
-    this.state = { signedOut: [...signedOut], deleting: deleting.map(({ store, user }) => ({ store, user })), erasing };
-    this.number = number;
+    const record = parseRecord(text);
+    if (!record || record.number < this.number) return;
+    this.state = record.state;
+    this.number = record.number;
   }
 
   private async save(): Promise<boolean> {
@@ -111,6 +139,7 @@ export class LogoutRecord {
     const text = JSON.stringify({ format: 1, number, ...state });
     const isEmpty = state.signedOut.length === 0 && state.deleting.length === 0 && !state.erasing;
     try {
+      if (this.firstReadFailed) await this.reread(); // before it is overwritten
       await (isEmpty && !this.mayHaveCopy ? storage.removeItem(key) : storage.setItem(key, text));
     } catch (thrown) {
       this.retryLater(number, thrown);
@@ -150,4 +179,10 @@ export class LogoutRecord {
       if (number === this.number && !this.signal.aborted) this.saved = this.save();
     }, () => undefined); // the client was closed
   }
+}
+
+function parseRecord(text: string | null | undefined): { number: number; state: Logouts } | undefined {
+  const { format, number = 0, signedOut, deleting, erasing } = JSON.parse(text ?? "{}") as Logouts & { format?: number; number?: number };
+  if (format !== 1) return undefined;
+  return { number, state: { signedOut: [...signedOut], deleting: deleting.map(({ store, user }) => ({ store, user })), erasing } };
 }
