@@ -54,6 +54,9 @@ const scoped = Object.entries({
   drop: "subscription bound tenant connection",
   remove: "subscription bound tenant connection",
   flush: "coalesce client",
+  sub: "live inbox offline/live",
+  retry: "http order",
+  all: "listeners lifecycle",
   resume: "oauth client react-native/sign-in",
   finish: "oauth client react-native/sign-in",
 });

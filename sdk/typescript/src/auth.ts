@@ -1,6 +1,6 @@
 import { sleep } from "./backoff.js";
-import { foreignErrors, KalamError, LoginChanged, notFromServer, tokenErrors } from "./errors.js";
-import { Http, worthRetry, type Call, type Credentials, type Epoch } from "./http.js";
+import { foreignErrors, KalamError, LoginChanged, notFromServer, tokenErrors, worthRetry } from "./errors.js";
+import { Http, type Call, type Credentials, type Epoch } from "./http.js";
 import { newSecret } from "./ids.js";
 import { Listeners } from "./listeners.js";
 import type { Auth, Settings, Tokens } from "./options.js";

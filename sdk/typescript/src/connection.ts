@@ -6,7 +6,7 @@ import type { Credentials } from "./http.js";
 import { callSafely } from "./listeners.js";
 import type { Settings, SocketLike } from "./options.js";
 import { blameOrigin } from "./origin.js";
-import { Subscription } from "./subscription.js";
+import { frameError, Subscription } from "./subscription.js";
 import type { Link, Receiver, Tenant } from "./tenant.js";
 import { longestMs } from "./time-limit.js";
 import { confirms, parseCloseReason, type Frame, type WireAnswer } from "./wire.js";
@@ -292,7 +292,7 @@ export class Connection implements Link {
         break;
       case "auth_error":
       case "error": {
-        const e = new KalamError(f.code ?? "INTERNAL", f.message ?? "");
+        const e = frameError(f);
         this.ended(e, e.retryable);
         break;
       }

@@ -51,6 +51,12 @@ const retryableCodes = new Set([
   "MODEL_UNAVAILABLE",
 ]);
 
+/** What took too long would do so again, and a locked account stays locked for minutes. */
+export function worthRetry(e: KalamError): boolean {
+  return e.retryable &&
+    !["STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCKED"].includes(e.code);
+}
+
 /** The errors that were made from the response of something else, such as a proxy or a login portal. */
 export const foreignErrors = new WeakSet<KalamError>();
 

@@ -1,5 +1,5 @@
 import { reasonOf, sleep, waitFor } from "./backoff.js";
-import { foreignErrors, KalamError, notFromServer } from "./errors.js";
+import { foreignErrors, KalamError, notFromServer, worthRetry } from "./errors.js";
 import type { Settings, Tokens } from "./options.js";
 import { WriteOrder, type Turn } from "./order.js";
 import { allowsPage, blameOrigin } from "./origin.js";
@@ -263,12 +263,6 @@ export class Http {
     const body = call.body ?? JSON.stringify(call.json); // undefined if there is neither
     return this.settings.fetch(this.settings.url + call.path, { method: call.method ?? "GET", headers, signal, body });
   }
-}
-
-/** What took too long would do so again, and a locked account stays locked for minutes. */
-export function worthRetry(e: KalamError): boolean {
-  return e.retryable &&
-    !["STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCKED"].includes(e.code);
 }
 
 /** Gateways also send JSON with an "error", so only the server's complete form counts as its answer. */

@@ -194,7 +194,7 @@ export class Live {
     this.regaining = e.more && e.rows.length > 0 ? Math.max(0, this.regaining - e.rows.length) : 0;
     if (!e.error) {
       if (!to) throw new Inconsistent(); // older rows before the snapshot
-      to.extendBy(e);
+      to.loadOlder(e);
     }
     if (this.growing) this.show(e.schema);
     else this.publish(e.schema);

@@ -56,7 +56,7 @@ export class Rowset {
   }
 
   /** Puts rows behind a window, or none of them. */
-  extendBy(e: Older): void {
+  loadOlder(e: Older): void {
     const before = [this.keyedRows, this.sorted] as const;
     this.keyedRows = [...this.keyedRows, ...e.rows.map((row) => this.keyed(e.schema, row))];
     try {
@@ -161,8 +161,12 @@ export class Rowset {
     if (!found || !there || !(a.column in there.row)) {
       throw new Inconsistent(); // an append to a row that is not in the result
     }
-    const before = String(there.row[a.column] ?? "");
-    if (utf8Length(before) !== a.offset) throw new Inconsistent(); // an append at the wrong offset
+    let before = String(there.row[a.column] ?? "");
+    // React Native has no TextDecoder. A code unit has at most 3 bytes, so no step cuts too much.
+    for (let excess; (excess = utf8Length(before) - a.offset) !== 0;) {
+      if (!(excess > 0 && before)) throw new Inconsistent(); // the offset is outside the text
+      before = before.slice(0, -Math.ceil(excess / 3));
+    }
     const row = { ...there.row };
     for (const [name, value] of Object.entries(k.row)) {
       if (name in row) row[name] = value; // what comes beside the key, _seq

@@ -1,4 +1,4 @@
-import { KalamError } from "./errors.js";
+import { KalamError, worthRetry } from "./errors.js";
 import type { Change, LiveEvent, SubscribeOptions } from "./events.js";
 import { callSafely } from "./listeners.js";
 import { groupFor } from "./options.js";
@@ -219,10 +219,10 @@ export class Subscription implements Tenant {
         break;
       case "unsubscribed":
         if (this.snapshotReady && f.cursor !== undefined) this.place.reach(f.cursor);
-        this.refused(...endOf(f.reason));
+        this.refused(endOf(f.reason));
         break;
       case "error":
-        this.refused(f.code ?? "INTERNAL", f.message ?? "");
+        this.refused(frameError(f));
         break;
     }
   }
@@ -292,7 +292,6 @@ export class Subscription implements Tenant {
 
   private batch(f: Frame): void {
     const done = f.batch_control?.status === "ready";
-    const last = f.batch_control?.last_seq_id;
     const rows = this.decodeRows(f.rows);
     if (this.told && (this.asked || rows.length > 0)) { // each request may get its own response
       this.asked = false;
@@ -304,7 +303,7 @@ export class Subscription implements Tenant {
     if (this.snapshotReady && rows.length === 0 && this.told) return; // resumed
     if (done) {
       this.snapshotReady = true;
-      this.place.reach(f.batch_control?.cursor, last);
+      this.place.reach(f.batch_control?.cursor, f.batch_control?.last_seq_id);
     }
     this.begun = true;
     this.told ||= done;
@@ -312,9 +311,7 @@ export class Subscription implements Tenant {
     if (grows) this.ask(this.grown);
     if (done) this.onGroups(true);
     this.tell({ type: "snapshot", rows, ready: done, grows, schema: this.schema });
-    if (!done && this.phase === active) {
-      this.connection.send({ type: "next_batch", subscription_id: this.id, last_seq_id: last });
-    }
+    if (!done && this.phase === active) this.connection.send({ type: "next_batch", subscription_id: this.id });
   }
 
   private change(f: Frame): void {
@@ -346,8 +343,8 @@ export class Subscription implements Tenant {
   }
 
   /** Decides after an error whether to try again. */
-  private refused(code: string, message: string): void {
-    const error = new KalamError(code, message);
+  private refused(error: KalamError): void {
+    const { code } = error;
     if (this.asked && ["INVALID_PARAMETER", "LIVE_UNSUPPORTED_QUERY", "UNSUPPORTED"].includes(code)) {
       this.asked = false; // the query itself goes on
       this.grown = 0;
@@ -356,11 +353,9 @@ export class Subscription implements Tenant {
     }
     this.connection.forget(this);
     this.drop();
-    // A place becomes free when another query of the user ends, on whichever device.
-    const waits = error.retryable || code === "SUBSCRIPTION_LIMIT";
     if (code === "CURSOR_TOO_OLD" && this.place.cursor !== undefined) {
       this.resync(code);
-    } else if (waits && !(code === "SLOW_CONSUMER" && this.ownOptions.policy === "disconnect")) {
+    } else if (worthRetry(error) && !(code === "SLOW_CONSUMER" && this.ownOptions.policy === "disconnect")) {
       this.notBefore = Date.now() + this.connection.backoff.after(++this.failures);
       this.wait(error);
     } else {
@@ -384,12 +379,18 @@ const endings: Record<string, [code: string, cause: string]> = {
   table_dropped: ["TABLE_NOT_FOUND", "its table was dropped"],
   schema_changed: ["CANCELLED", "its table was altered"],
   table_truncated: ["CANCELLED", "its table was truncated"],
-  access_revoked: ["PERMISSION_DENIED", "you are no longer allowed to read its rows"],
+  access_revoked: ["PERMISSION_DENIED", "you may no longer read its rows"],
   slow_consumer: ["SLOW_CONSUMER", "the client fell too far behind"],
+  moved: ["NOT_LEADER", "its shard has moved"],
   shutting_down: ["SHUTTING_DOWN", "the server is shutting down"],
 };
 
-function endOf(reason = ""): [code: string, message: string] {
+function endOf(reason = ""): KalamError {
   const [code, cause] = endings[reason] ?? ["CANCELLED", `the server gave the reason "${reason}"`];
-  return [code, `the live query ended because ${cause}`];
+  return new KalamError(code, `the live query ended because ${cause}`);
+}
+
+/** Returns the error in a message of the type `error` or `auth_error`. */
+export function frameError(f: Frame): KalamError {
+  return new KalamError(f.code ?? "INTERNAL", f.message ?? "", f);
 }

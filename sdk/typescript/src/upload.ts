@@ -1,6 +1,6 @@
 import { sleep } from "./backoff.js";
-import { asError, KalamError } from "./errors.js";
-import { attempts, worthRetry, type Call, type Epoch, type Http } from "./http.js";
+import { asError, KalamError, worthRetry } from "./errors.js";
+import { attempts, type Call, type Epoch, type Http } from "./http.js";
 import type { Settings } from "./options.js";
 import { base64, utf8 } from "./values.js";
 

@@ -104,6 +104,7 @@ export interface Frame {
   batch_control?: { batch_num: number; has_more: boolean; status: string; last_seq_id?: string; cursor?: string };
   change_type?: "insert" | "update" | "delete";
   reason?: string;
+  retryable?: boolean;
   rows?: WireRow[];
   old_values?: WireRow[];
   seq?: string;

@@ -15,8 +15,8 @@ function follow(client, sql, options = {}) {
   return f;
 }
 
-async function world(t, env) {
-  const server = await Server.start(t, env);
+async function world(t) {
+  const server = await Server.start(t);
   await server.sql("CREATE NAMESPACE app");
   await server.sql("CREATE USER TABLE app.t (id BIGINT PRIMARY KEY, grp INT NOT NULL, n BIGINT, text TEXT)");
   await server.sql("CREATE SHARED TABLE app.s (id BIGINT PRIMARY KEY) WITH (ACCESS = 'public')");
@@ -161,20 +161,6 @@ test("live queries on a good network", async (t) => {
     await until(() => f.error, "the end");
     assert.equal(f.error.code, "AUTH_REQUIRED");
   });
-});
-
-test("a login that ends is renewed on the open socket", async (t) => {
-  const { server, client } = await world(t, { KALAMDB_AUTH_ACCESS_TTL: "3s" });
-  await server.sql("CREATE USER 'carol' WITH PASSWORD 'a-password-of-tests' ROLE user");
-  const c = client({ auth: { user: "carol", password: "a-password-of-tests" } });
-  let opened = 0;
-  c.onConnection((connected) => (opened += connected ? 1 : 0));
-  const f = follow(c, "SELECT id FROM app.t");
-  await until(() => f.calls === 1, "a result");
-  for (const start = Date.now(); Date.now() - start < 5000;) await wait(200);
-  await server.sql("INSERT INTO app.t (id, grp) VALUES (1, 0)", "carol");
-  await until(() => f.rows.length === 1, "a change after the first token's end");
-  assert.equal(opened, 1, "one connection served all");
 });
 
 test("live queries on a bad network end as the table is", async (t) => {

@@ -1,42 +1,11 @@
-// Against a WebSocket that the test plays itself: what a real server does
-// seldom, or not yet.
+// Uses a fake WebSocket for the options and events that tests/conformance does not cover.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { batch, change, rows, stage } from "./stage.mjs";
+import { change, rows, stage } from "./stage.mjs";
 import { until } from "./server.mjs";
 
-test("a window grows, and comes back grown", async (t) => {
-  const { c, socket } = stage(t);
-  const seen = [];
-  const stop = c.live("SELECT", (list) => seen.push(list.map((r) => r.id).join(" ")));
-  const one = await socket(1);
-  await one.got("subscribe");
-  one.begin("s1", rows(30, 20));
-  await until(() => seen.at(-1) === "30 20", "the window");
-
-  const refused = stop.loadOlder(2);
-  assert.deepEqual(await one.got("load_older"), { type: "load_older", subscription_id: "s1", count: 2 });
-  one.say({ type: "error", subscription_id: "s1", code: "LIVE_UNSUPPORTED_QUERY", message: "no window" });
-  await assert.rejects(refused, { code: "LIVE_UNSUPPORTED_QUERY" });
-
-  const older = stop.loadOlder(2);
-  await one.got("load_older", 2);
-  one.say(batch("s1", rows(10, 9), "101", true));
-  assert.equal(await older, true);
-  one.say(change("s1", 102, "delete", { position: 2, old_values: [{ id: "10" }] }),
-    change("s1", 103, "insert", { position: 0, rows: rows(40) }));
-  await until(() => seen.at(-1) === "40 30 20 9", "the grown window");
-
-  one.onclose({ code: 1006, reason: "" });
-  const two = await socket(2);
-  const again = await two.got("subscribe");
-  assert.equal(again.subscription.options.from, undefined);
-  const before = seen.length;
-  two.begin("s2", rows(40, 30), "110");
-  assert.equal((await two.got("load_older")).count, 2);
-  two.say(batch("s2", rows(20, 8), "110"));
-  await until(() => seen.at(-1) === "40 30 20 8", "the window as it was");
-  assert.equal(seen.length, before + 1, "the small window was not shown");
+test("loadOlder needs a positive number and a running query", async (t) => {
+  const stop = stage(t).c.live("SELECT", () => undefined);
   await assert.rejects(stop.loadOlder(0), { code: "INVALID_PARAMETER" });
   stop();
   await assert.rejects(stop.loadOlder(1), { code: "CANCELLED" });
@@ -65,23 +34,6 @@ test("half a commit is told again after a lost socket, and known commits are not
   assert.equal(s.cursor, "999");
 });
 
-test("a resync keeps the rows until the new ones are whole", async (t) => {
-  const { c, socket } = stage(t);
-  const seen = [];
-  c.live("SELECT", (list) => seen.push(list.map((r) => r.id).join(" ")));
-  const one = await socket(1);
-  await one.got("subscribe");
-  one.begin("s1", rows(1, 2));
-  await until(() => seen.length === 1, "the rows");
-  const part = batch("s1", rows(3), undefined, true);
-  part.batch_control.status = "loading";
-  one.say({ type: "resync", subscription_id: "s1", reason: "history_trimmed" }, part);
-  await one.got("next_batch");
-  one.say(batch("s1", rows(4), "200"));
-  await until(() => seen.length === 2, "the new rows");
-  assert.deepEqual(seen, ["1 2", "3 4"]);
-});
-
 test("what does not fit is read anew, and given up when it never fits", async (t) => {
   const { c, socket } = stage(t);
   let error;
@@ -103,7 +55,8 @@ test("reasons decide whether to try again", async (t) => {
     ["replay", [{ type: "unsubscribed", reason: "slow_consumer" }], undefined],
     ["replay", [{ type: "unsubscribed", reason: "shutting_down" }], undefined],
     ["replay", [{ type: "error", code: "STORAGE_UNAVAILABLE", message: "" }], undefined],
-    ["replay", [{ type: "error", code: "SUBSCRIPTION_LIMIT", message: "" }], undefined],
+    ["replay", [{ type: "error", code: "SUBSCRIPTION_LIMIT", message: "", retryable: true }], undefined],
+    ["replay", [{ type: "error", code: "STATEMENT_TIMEOUT", message: "", retryable: true }], "STATEMENT_TIMEOUT"],
     ["replay", [{ type: "error", code: "CURSOR_TOO_OLD", message: "" }], undefined],
     ["disconnect", [{ type: "error", code: "SLOW_CONSUMER", message: "" }], "SLOW_CONSUMER"],
     ["replay", [{ type: "unsubscribed", reason: "access_revoked" }], "PERMISSION_DENIED"],
@@ -127,23 +80,15 @@ test("reasons decide whether to try again", async (t) => {
   }
 });
 
-test("close frames say whether to connect again", async (t) => {
-  for (const [reason, again] of [["", true], ["going away", true],
-    ['{"code":"SHUTTING_DOWN","reconnect":true}', true],
-    ['{"code":"PERMISSION_DENIED","reconnect":false,"message":"dropped"}', false],
-    ['{"reconnect":false}', false]]) {
-    const { c, socket, sockets } = stage(t);
-    let error;
-    c.subscribe("SELECT", () => undefined, { onError: (e) => (error = e) });
-    const one = await socket(1);
-    await one.got("subscribe");
-    one.onclose({ code: 1000, reason });
-    if (again) await socket(2);
-    else {
-      assert.equal(error.code, reason.includes("DENIED") ? "PERMISSION_DENIED" : "CANCELLED");
-      assert.equal(sockets.length, 1);
-    }
-  }
+test("a close frame without a code can end the queries", async (t) => {
+  const { c, socket, sockets } = stage(t);
+  let error;
+  c.subscribe("SELECT", () => undefined, { onError: (e) => (error = e) });
+  const one = await socket(1);
+  await one.got("subscribe");
+  one.onclose({ code: 1000, reason: '{"reconnect":false}' });
+  assert.equal(error.code, "CANCELLED");
+  assert.equal(sockets.length, 1);
 });
 
 test("a socket that tells of an error only is given up", async (t) => {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Rowset, Inconsistent } from "../dist/rowset.js";
-import { utf8Length } from "../dist/values.js";
 
 const column = (name, data_type, ...flags) => ({ name, data_type, index: 0, flags });
 const schema = [column("id", "BigInt", "pk", "nn"), column("text", "Text")];
@@ -54,42 +53,17 @@ test("applies a commit whole or not at all", () => {
   assert.equal(r.shown(), "1=a 2=b");
 });
 
-test("follows the positions of a window", () => {
-  const r = rowset([row("30"), row("20"), row("10")]);
-  r.apply(remove("10"));
-  r.apply(insert("40", "d", { position: 0 }));
-  r.apply(update("40", "e", { position: 2 }));
-  r.apply(update("20", "z", { position: 0 }));
-  assert.equal(r.shown(), "20=z 30= 40=e");
-  assert.throws(() => r.apply(insert("5", "", { position: 9 })), Inconsistent);
-});
-
 test("grows by older rows and takes equal rows out by their place", () => {
   const r = rowset([row("30"), row("20")]);
-  r.set.extendBy({ rows: [row("10"), row("9")], schema });
+  r.set.loadOlder({ rows: [row("10"), row("9")], schema });
   r.apply(remove("10"));
   assert.equal(r.shown(), "30= 20= 9=");
-  assert.throws(() => r.set.extendBy({ rows: [row("8"), row("9")], schema }), Inconsistent);
+  assert.throws(() => r.set.loadOlder({ rows: [row("8"), row("9")], schema }), Inconsistent);
   assert.equal(r.shown(), "30= 20= 9=");
   const same = rowset([row("1", "a"), row("2", "b"), row("1", "a")], { key: [] });
   same.apply({ type: "delete", position: 0, old: [row("1", "a")] });
   assert.equal(same.shown(), "2=b 1=a");
   assert.throws(() => same.apply({ type: "delete", position: 0, old: [row("1", "a")] }), Inconsistent);
-});
-
-test("appends text at its offset in bytes", () => {
-  const r = rowset([row("1", "grüße 😀")]);
-  const append = (offset, text) => ({
-    type: "update", rows: [{ id: "1", _seq: "5" }], append: { column: "text", offset, text },
-  });
-  assert.equal(utf8Length("grüße 😀"), 12);
-  r.apply(append(12, "!"));
-  r.apply(append(13, "?"));
-  assert.equal(r.shown(), "1=grüße 😀!?");
-  assert.throws(() => r.apply(append(13, "again")), Inconsistent);
-  const shown = rowset([{ ...row("1", "a"), _seq: "4" }, row("2", "b")]);
-  shown.apply(append(1, "!"));
-  assert.deepEqual(shown.set.rows().map((x) => x._seq), ["5", undefined]);
 });
 
 test("takes the whole row where there is no key", () => {

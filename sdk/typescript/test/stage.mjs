@@ -39,7 +39,7 @@ export function stage(t, options = {}) {
 }
 
 export const rows = (...ids) => ids.map((id) => ({ id: String(id), text: `t${id}` }));
-export const batch = (id, list, seq, more = false) => ({ type: "initial_data_batch", subscription_id: id, rows: list,
-  batch_control: { batch_num: 0, has_more: more, status: "ready", last_seq_id: seq } });
+const batch = (id, list, seq) => ({ type: "initial_data_batch", subscription_id: id, rows: list,
+  batch_control: { batch_num: 0, has_more: false, status: "ready", last_seq_id: seq } });
 export const change = (id, seq, kind, more) => ({ type: "change", subscription_id: id, change_type: kind,
   seq: String(seq), commit: true, ...more });
