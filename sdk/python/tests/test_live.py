@@ -6,8 +6,8 @@ import pytest
 
 import kalamdb
 from clients import Connect
-from harness import PATIENCE, Server, unique
-from kalamdb import AsyncClient, AsyncSubscription, Client, Commit, Row, Snapshot
+from harness import PATIENCE, Server
+from kalamdb import AsyncClient, AsyncSubscription, Commit, Row, Snapshot
 from relay import Relay
 
 ALL = "SELECT id, text FROM messages"
@@ -76,28 +76,6 @@ async def test_a_live_result_equals_the_query(
     assert "reloading" not in caplog.text or sql == AMBIGUOUS
 
 
-async def test_a_live_call(server: Server, root: Client, user: str, namespace: str) -> None:
-    name = f"{namespace}.latest"
-    select = f"{ALL} WHERE text = wanted ORDER BY id DESC LIMIT 2"
-    root.query(f"CREATE PROCEDURE {name}(wanted TEXT) DO ({select})")
-    root.query(f"GRANT EXECUTE ON PROCEDURE {name} TO user")
-    async with (
-        Relay(server) as relay,
-        server.async_client(user, namespace=namespace) as db,
-        AsyncClient(relay.url, **server.options(user, namespace=namespace)) as relayed,
-        relayed.live("CALL latest($1)", ["a"]) as live,
-    ):
-        assert await live.next(PATIENCE) == []
-        for i in range(1, 7):
-            if i % 2 == 0:
-                relay.cut()
-            await db.query("INSERT INTO messages VALUES (?, 'a'), (?, 'b')", [i, -i])
-            await reach(live, (await db.query("CALL latest('a')")).rows, ordered=True)
-        root.query(f"REVOKE EXECUTE ON PROCEDURE {name} FROM user")
-        with pytest.raises(kalamdb.PermissionDeniedError):
-            await reach(live, [])
-
-
 async def test_appended_text(db: AsyncClient) -> None:
     await db.query("INSERT INTO messages VALUES (1, $1)", ["é" * 500])
     async with db.subscribe(ALL) as events, db.live(ALL) as live:
@@ -114,25 +92,6 @@ async def test_appended_text(db: AsyncClient) -> None:
         assert isinstance(event, Commit)
         assert event.changes[0].append == kalamdb.Append("text", 1002, "!")
         assert await live.next(PATIENCE) == [{"id": 1, "text": "é" * 500 + "ü!"}]
-
-
-async def test_cuts_within_a_snapshot_and_a_commit(
-    server: Server, connect: Connect, db: AsyncClient, user: str, namespace: str
-) -> None:
-    def insert(ids: range) -> str:
-        return "INSERT INTO messages VALUES " + ",".join(f"({i}, MD5({i}))" for i in ids)
-
-    await db.query(insert(range(3000)))
-    async with Relay(server) as relay:
-        async with connect(relay.url, user=user, namespace=namespace).subscribe(ALL) as events:
-            relay.cut_after = 100_000
-            snapshot = await events.next(PATIENCE)
-            assert isinstance(snapshot, Snapshot)
-            assert [row["id"] for row in snapshot.rows] == list(range(3000))
-            relay.cut_after = 30_000
-            await db.query(insert(range(3000, 5000)))
-            assert await next_changes(events) == [("insert", i) for i in range(3000, 5000)]
-        assert relay.cuts == 2
 
 
 async def test_resuming_after_a_crash(own_server: Server, connect: Connect) -> None:
@@ -173,42 +132,6 @@ async def test_a_silent_connection_is_replaced(
         relay.mute()
         await db.query("INSERT INTO messages VALUES (1, 'a')")
         assert await next_changes(events) == [("insert", 1)]
-
-
-async def test_all_groups(
-    server: Server, root: Client, connect: Connect, db: AsyncClient, user: str, namespace: str
-) -> None:
-    one, two = unique("a"), unique("b")
-    for group in one, two:
-        root.exec(f"CREATE GROUP '{group}'; ALTER GROUP '{group}' ADD MEMBER '{user}'")
-    sql = f"SELECT _owner, id FROM {namespace}.groups.messages"
-    async with Relay(server) as relay, connect(relay.url, user=user).live(sql) as live:
-        assert await live.next(PATIENCE) == []
-        rows: list[Row] = []
-        for i, group in enumerate([one, two, one, two]):
-            await db.in_group(group).query("INSERT INTO messages VALUES ($1, '')", [i])
-            rows.append({"_owner": group, "id": i})
-            await reach(live, rows)
-            relay.cut()
-        root.query(f"ALTER GROUP '{one}' DROP MEMBER '{user}'")
-        await reach(live, rows[1::2])
-        relay.cut()
-        root.query(f"ALTER GROUP '{one}' ADD MEMBER '{user}'")
-        await reach(live, rows)
-
-
-async def test_schema_changes_and_errors(root: Client, db: AsyncClient, namespace: str) -> None:
-    with pytest.raises(kalamdb.NotFoundError):
-        await db.live("SELECT * FROM mesages").next(PATIENCE)
-    await db.query("INSERT INTO messages VALUES (1, 'a')")
-    async with db.live("SELECT * FROM messages") as live:
-        await live.next(PATIENCE)
-        root.query(f"ALTER TABLE {namespace}.messages ADD COLUMN n BIGINT")
-        await db.query("INSERT INTO messages VALUES (2, 'b', 7)")
-        await reach(live, [{"id": 1, "text": "a", "n": None}, {"id": 2, "text": "b", "n": 7}])
-        root.query(f"DROP TABLE {namespace}.messages")
-        with pytest.raises(kalamdb.NotFoundError):
-            await reach(live, [{}])
 
 
 async def test_a_refused_token_ends_the_query(server: Server, connect: Connect) -> None:

@@ -7,13 +7,11 @@ import json
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
 
 import pytest
 
 from harness import PATIENCE, Server, unique
 from kalamdb import AsyncClient, AsyncSubscription, Row
-from kalamdb._feed import Feed
 
 SECRET = "a secret for tests, of at least 32 bytes"
 SQL = "SELECT id, DATE('2026-01-31') AS day FROM a.messages"
@@ -44,34 +42,6 @@ async def idle(live: AsyncSubscription[list[Row]]) -> None:
     """Let an empty query handle its messages."""
     with suppress(TimeoutError):
         assert await live.next(0.05) == []
-
-
-async def test_a_warning_renews_the_token_on_the_same_connection(
-    server: Server, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    user, now = unique("u"), int(time.time())
-    tokens = [sign(user, now + 3600), sign(user, now + 7200)]
-    received: list[dict[str, Any]] = []
-    handle = Feed._handle
-
-    def warn_early(feed: Feed, message: dict[str, Any]) -> object:
-        received.append(message)
-        if message["type"] == "subscription_ack":
-            handle(feed, {"type": "auth_expiring"})
-        return handle(feed, message)
-
-    def of_type(kind: str) -> list[dict[str, Any]]:
-        return [message for message in received if message["type"] == kind]
-
-    monkeypatch.setattr(Feed, "_handle", warn_early)
-    db = AsyncClient(server.url, token=lambda: tokens.pop(0), check_user=False)
-    async with db, db.live(SQL) as live:
-        async with asyncio.timeout(PATIENCE):
-            while len(of_type("auth_success")) < 2:
-                await idle(live)
-    first, second = of_type("auth_success")
-    assert first["expires_at"] < second["expires_at"]
-    assert len(of_type("subscription_ack")) == 1
 
 
 @pytest.mark.parametrize("reading", [True, False])

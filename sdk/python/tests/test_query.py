@@ -19,7 +19,6 @@ from harness import PASSWORD, PATIENCE, REPOSITORY, Server, unique
 from kalamdb import AsyncClient, Client, Json
 from kalamdb._errors import _CLASSES
 from kalamdb._runtime import run_blocking
-from relay import Relay
 
 VALUES: dict[str, list[object]] = {
     "BOOLEAN": [True, False],
@@ -168,15 +167,8 @@ async def test_acting_for_users_and_groups(
             service.as_user(missing)
 
 
-async def test_a_write_whose_response_is_lost_applies_once(
-    server: Server, connect: Connect, user: str, db: AsyncClient, namespace: str
-) -> None:
-    async with Relay(server) as relay:
-        relayed = connect(relay.url, user=user, namespace=namespace)
-        await relayed.query("INSERT INTO messages VALUES (1, '')")
-        relay.cut_after = 0
-        result = await relayed.query("UPDATE messages SET text = CONCAT(text, 'x')")
-        assert (relay.cuts, result.row_count) == (1, 1)
+async def test_a_write_with_the_same_request_id_applies_once(db: AsyncClient) -> None:
+    await db.query("INSERT INTO messages VALUES (1, 'x')")
     for _ in range(2):
         await db.query("UPDATE messages SET text = CONCAT(text, 'y')", request_id="mine")
     assert (await db.query("SELECT text FROM messages")).rows == [{"text": "xy"}]

@@ -59,6 +59,11 @@ def _expand_append(short: dict[str, Any], last: dict[str, Any]) -> dict[str, Any
     return last | {"seq": short["seq"], "rows": [row], "append": append}
 
 
+def _table_of(message: dict[str, Any]) -> object:
+    # The version is that of one table, so it misses a change of a view or of a joined table.
+    return message.get("schema_version"), message.get("schema")
+
+
 class EventAssembler:
     """Collects messages into complete snapshots and commits, and tracks the cursor.
 
@@ -71,6 +76,7 @@ class EventAssembler:
         self.cursor = cursor
         self.decoder = RowDecoder([])
         self.key: list[str] = []
+        self._table: object = None  # the columns and their version
         self._group_seqs: dict[str, int] | None = None if not cursor or cursor.isdecimal() else {}
         self._has_snapshot = cursor is not None
         self._rows: list[Row] = []
@@ -91,12 +97,18 @@ class EventAssembler:
             return {}
         return {"from" if self._group_seqs is None else "cursor": self.cursor}
 
+    def is_altered(self, message: dict[str, Any]) -> bool:
+        """Report whether a message resumes the query after a change of its table."""
+        resumes = message["type"] == "subscription_ack" and self._has_snapshot
+        return resumes and self._table != _table_of(message)
+
     def add(self, message: dict[str, Any]) -> Snapshot | Commit | None:
         """Return the event that a message completes, if there is one."""
         match message["type"]:
             case "subscription_ack" | "schema":
                 self.decoder = RowDecoder(message.get("schema") or [])
                 self.key = message.get("key") or []
+                self._table = _table_of(message)
             case "resync":
                 self.reset()
             case "initial_data_batch":
@@ -108,6 +120,8 @@ class EventAssembler:
                 return self._add_change(_expand_append(message, self._last_change))
             case "progress" if self._has_snapshot and not self._changes:
                 self._advance(message.get("cursor"), message.get("seq"))
+            case "unsubscribed" if self._has_snapshot and not self._changes:
+                self._advance(message.get("cursor"), None)
         return None
 
     def _advance(self, cursor: str | None, seq: str | None) -> None:

@@ -46,6 +46,7 @@ class Feed:
         transport.check_open()
         self.assembler = EventAssembler(cursor)
         self.warnings: list[str] = []
+        self.reloads_altered = False  # start again if the table was altered while disconnected
         self._transport = transport.bound()
         query = {
             "id": _ID,
@@ -165,7 +166,13 @@ class Feed:
             message = f"the token function failed: {cause!r}"
             raise new_error("UNREACHABLE", message, retryable=True) from cause
         self._received = None
-        return self._handle(json.loads(text))
+        message = json.loads(text)
+        if message.get("subscription_id", _ID) != _ID:
+            return None
+        if self.reloads_altered and self.assembler.is_altered(message):
+            await self.restart()
+            return None
+        return self._handle(message)
 
     def _ping_interval(self) -> float:
         can_move = self._hint or self._transport.endpoint.hints.home
@@ -220,6 +227,7 @@ class Feed:
             case "auth_error" | "error":
                 raise decode_error(message)
             case "unsubscribed":
+                self.assembler.add(message)
                 reason = message.get("reason", "")
                 code, why, resume = _ENDINGS.get(reason, ("CANCELLED", f"of {reason!r}", False))
                 raise new_error(code, f"the live query ended because {why}", resume)

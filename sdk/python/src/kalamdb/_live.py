@@ -66,6 +66,7 @@ class ResultSubscription(AsyncSubscription[list[Row]]):
 
     def __init__(self, feed: Feed) -> None:
         super().__init__(feed)
+        feed.reloads_altered = True  # the history does not say what ALTER TABLE did to the rows
         self._columns: list[Column] = []
         self._rows = RowSet([], [], [])
 
@@ -81,7 +82,7 @@ class ResultSubscription(AsyncSubscription[list[Row]]):
                 try:
                     for change in event.changes:
                         self._rows.apply(change)
-                except LookupError as error:
+                except (LookupError, UnicodeDecodeError) as error:
                     _log.info("reloading a live query: %r", error)
                 else:
                     return self._rows.rows()
