@@ -77,6 +77,7 @@ python-chat: build sdk-build python-tools ## compare Python's chat route with Ty
 
 lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 26, npm and Python 3.15)
 	@$(MAKE) -s -C tests/clients/mysqlclients lint
+	cd sdk/typescript && npx tsc -p test/conformance
 	cd examples/team-chat && npm run -s check
 	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc && npx tsc -p ../support-inbox
 lint-python: python-tools

@@ -11,6 +11,13 @@ Connect = Callable[..., AsyncClient]
 _IMMEDIATE = {"as_user", "in_group", "files", "live", "subscribe"}
 
 
+def _call(function: Callable[..., object], /, *args: object, **options: object) -> object:
+    try:
+        return function(*args, **options)
+    except StopIteration:  # a future can't have this exception
+        raise StopAsyncIteration from None
+
+
 class Threaded:
     """Gives a blocking object the interface of its async twin, by calling it in threads."""
 
@@ -23,7 +30,7 @@ class Threaded:
             return member
         if name in _IMMEDIATE:
             return lambda *args, **options: Threaded(member(*args, **options))
-        return lambda *args, **options: asyncio.to_thread(member, *args, **options)
+        return lambda *args, **options: asyncio.to_thread(_call, member, *args, **options)
 
     async def __aenter__(self) -> Self:
         return self
