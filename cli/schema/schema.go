@@ -4,10 +4,9 @@ package schema
 
 import (
 	"context"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/cli/internal/typegen"
 )
 
 // Table is a table as its columns are declared.
@@ -27,45 +26,44 @@ type Column struct {
 	Comment  string // "" without one
 }
 
-const tablesSQL = `SELECT t.namespace, t.name, t.kind, t.comment, c.name AS column_name,
-	c.data_type, c.nullable, c.default_value, c.comment AS column_comment
-FROM system.tables t
-JOIN system.columns c ON c.namespace = t.namespace AND c.table_name = t.name
-WHERE t.namespace = $1 OR ($1 = '' AND t.kind <> 'SYSTEM')
-ORDER BY t.namespace, t.name, c.position`
-
 // Read returns the tables of a namespace that the caller may use, by name. Without a
 // namespace they are those of all namespaces but the server's own.
 func Read(ctx context.Context, c *client.Client, namespace string) ([]Table, error) {
-	namespace = strings.ToLower(namespace) // as the server folds names
-	result, err := c.Query(ctx, tablesSQL, namespace)
+	found, err := typegen.Read(ctx, c, namespace)
 	if err != nil {
 		return nil, err
 	}
-	var tables []Table
-	for _, row := range result.Rows {
-		t := Table{Namespace: row.Text(0), Name: row.Text(1), System: row.Text(2) == "SYSTEM",
-			Comment: row.Text(3)}
-		last := len(tables) - 1
-		if last < 0 || tables[last].Namespace != t.Namespace || tables[last].Name != t.Name {
-			tables = append(tables, t)
-			last++
+	tables := make([]Table, len(found))
+	for i, t := range found {
+		tables[i] = Table{Namespace: t.Namespace, Name: t.Name, Comment: t.Comment, System: t.System}
+		for _, column := range t.Columns {
+			tables[i].Columns = append(tables[i].Columns, Column(column))
 		}
-		nullable, err := row.Bool("nullable")
-		if err != nil {
-			return nil, err
+	}
+	return tables, nil
+}
+
+// TypeScript returns a module with two interfaces for each table: its rows as the client
+// @kalamdb/client returns them by default, and what an INSERT takes as parameters. The table
+// chat.messages has Messages and NewMessages or, if qualified, ChatMessages and
+// NewChatMessages. The same tables always give the same text.
+func TypeScript(tables []Table, qualified bool) string {
+	converted := make([]typegen.Table, len(tables))
+	for i, t := range tables {
+		converted[i] = typegen.Table{
+			Namespace: t.Namespace, Name: t.Name, Comment: t.Comment, System: t.System,
 		}
-		tables[last].Columns = append(tables[last].Columns, Column{Name: row.Text(4),
-			Type: row.Text(5), Nullable: nullable, Default: row.Text(7), Comment: row.Text(8)})
+		for _, column := range t.Columns {
+			converted[i].Columns = append(converted[i].Columns, typegen.Column(column))
+		}
 	}
-	if len(tables) > 0 {
-		return tables, nil
-	}
-	if namespace == "" {
-		return nil, fault.New(fault.TableNotFound, "there are no tables that you have access to")
-	}
-	return nil, fault.New(fault.TableNotFound,
-		"there are no tables in namespace %q that you have access to; run SHOW NAMESPACES to "+
-			"list the namespaces",
-		namespace)
+	text, _ := typegen.TableInterfaces(converted, qualified)
+	return text
+}
+
+// TypeScriptModule reads a namespace, or all of them, and returns the module of kalam schema ts:
+// the interfaces of TypeScript, then Database and Schema for Kysely, Procedures, and the constant
+// schema for the offline client. It doesn't import Kysely.
+func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (string, error) {
+	return typegen.TypeScriptModule(ctx, c, namespace)
 }

@@ -54,7 +54,7 @@ func devCommand(started *bool) *cobra.Command {
 		"let phones reach the database at this machine's private address, or at --lan=`ADDRESS`")
 	set.Lookup("lan").NoOptDefVal = dev.FindLAN
 	set.StringVar(&o.Types, "types", "",
-		"file for the TypeScript types, relative to DIR (default src/schema.ts)")
+		"file for the types, relative to DIR; a .dart file gets Dart (default src/schema.ts)")
 	set.BoolVar(&o.NoApp, "no-app", false, "do not install packages or run the dev script")
 	return cmd
 }

@@ -208,6 +208,15 @@ func TestKalam_dev_runs_a_new_project_as_the_guide_says_system(t *testing.T) {
 	p.wantRow("messages", "hello")
 }
 
+func TestKalam_dev_dart_classes_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.start("--types", "lib/app.dart")
+	p.edit("stars INT", "stars INT, likes INT DEFAULT 7")
+	p.await("applied schema.sql")
+	p.contains(read(t, p.path("lib/app.dart")), "final int? likes;")
+}
+
 func TestKalam_dev_warnings_and_restart_system(t *testing.T) {
 	t.Parallel()
 	p := newDevProject(t)

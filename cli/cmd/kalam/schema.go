@@ -7,16 +7,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kalamdb/kalamdb-go/cli/schema"
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/typegen"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 )
 
 // schemaCommand returns the command that writes a server's tables as types of programming
 // languages. started is set once its command line was understood.
 func schemaCommand(started *bool) *cobra.Command {
-	var login flags
-	var namespace, out string
-	ts := &cobra.Command{
+	cmd := &cobra.Command{Use: "schema", Short: "generate types from a server's tables",
+		Args: cobra.NoArgs, RunE: showHelp}
+	cmd.AddCommand(generatorCommand(started, typegen.TypeScriptModule, &cobra.Command{
 		Use:   "ts",
 		Short: "generate TypeScript types for tables, views and procedures, for @kalamdb/client",
 		Long: "Generates two interfaces for each table: one for its rows and one for new rows. It\n" +
@@ -24,32 +25,49 @@ func schemaCommand(started *bool) *cobra.Command {
 			"schema, for the offline client. BIGINT and DECIMAL are strings, because the client\n" +
 			"returns them that way.",
 		Example: "  kalam schema ts --namespace chat --out chat.ts",
-		Args:    cobra.NoArgs,
-		PreRun:  func(*cobra.Command, []string) { *started = true },
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			text, err := login.typeScript(cmd.Context(), namespace)
-			if err != nil {
-				return err
-			}
-			if out == "" {
-				_, err = fmt.Print(text)
-				return err
-			}
-			return os.WriteFile(out, []byte(text), 0o644)
-		},
-	}
-	login.addLogin(ts)
-	ts.Flags().StringVar(&namespace, "namespace", "",
-		"only tables in this namespace; if omitted, type names start with the namespace")
-	ts.Flags().StringVar(&out, "out", "", "file to write (default standard output)")
-	cmd := &cobra.Command{Use: "schema", Short: "generate types from a server's tables",
-		Args: cobra.NoArgs, RunE: showHelp}
-	cmd.AddCommand(ts)
+	}))
+	cmd.AddCommand(generatorCommand(started, typegen.DartLibrary, &cobra.Command{
+		Use:   "dart",
+		Short: "generate Dart classes for the rows of tables, views and procedures",
+		Long: "Generates an immutable class for the rows of each table, view and procedure, such as\n" +
+			"MessagesRow. Its constructor fromRow takes a row from package:kalamdb. Each ENUM\n" +
+			"column gets a type with a constant for each label.",
+		Example: "  kalam schema dart --namespace chat --out lib/chat.dart",
+	}))
 	return cmd
 }
 
-// typeScript generates the types of a namespace as the user of the flags.
-func (f *flags) typeScript(ctx context.Context, namespace string) (string, error) {
+// generator returns source code for a namespace, or for all of them.
+type generator func(ctx context.Context, c *client.Client, namespace string) (string, error)
+
+// generatorCommand adds the flags and the action that all languages share to cmd.
+func generatorCommand(started *bool, generate generator, cmd *cobra.Command) *cobra.Command {
+	var login flags
+	var namespace, out string
+	cmd.Args = cobra.NoArgs
+	cmd.PreRun = func(*cobra.Command, []string) { *started = true }
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		text, err := login.generateTypes(cmd.Context(), generate, namespace)
+		if err != nil {
+			return err
+		}
+		if out == "" {
+			_, err = fmt.Print(text)
+			return err
+		}
+		return os.WriteFile(out, []byte(text), 0o644)
+	}
+	login.addLogin(cmd)
+	cmd.Flags().StringVar(&namespace, "namespace", "",
+		"only tables in this namespace; if omitted, type names start with the namespace")
+	cmd.Flags().StringVar(&out, "out", "", "file to write (default standard output)")
+	return cmd
+}
+
+// generateTypes generates the types of a namespace as the user of the flags.
+func (f *flags) generateTypes(
+	ctx context.Context, generate generator, namespace string,
+) (string, error) {
 	home, err := openHome()
 	if err != nil {
 		return "", usageError{err}
@@ -66,5 +84,5 @@ func (f *flags) typeScript(ctx context.Context, namespace string) (string, error
 		return "", err
 	}
 	defer c.Close() // it has no subscriptions
-	return schema.TypeScriptModule(ctx, c, namespace)
+	return generate(ctx, c, namespace)
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/schema"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
@@ -38,11 +40,28 @@ func TestKalam_schema_ts(t *testing.T) {
 	k.want(0, "export interface Tables {", "", "", ts("--namespace", "system")...)
 	k.want(0, `"chat/groups.messages": {`, "", "", "schema", "ts", "--url", withoutOwners(t, s.URL))
 
+	k.want(0, "final class ChatMessagesRow {", "", "", "schema", "dart", "--url", s.URL)
+
 	file := filepath.Join(t.TempDir(), "chat.ts")
 	k.want(0, "", "", "", ts("--namespace", "Chat", "--out", file)...)
 	written := read(t, file)
 	if a, m := strings.Index(written, " Albums {"), strings.Index(written, " Messages {"); a < 0 || m < a {
 		t.Errorf("not each table in the order of names:\n%s", written)
+	}
+	// Programs get the same text from the package cli/schema.
+	c, err := client.New(client.Options{URL: s.URL, User: blackbox.RootUser,
+		Password: blackbox.RootPassword})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	module, err := schema.TypeScriptModule(t.Context(), c, "chat")
+	if err != nil || module != written {
+		t.Errorf("TypeScriptModule: %v\n%s", err, module)
+	}
+	tables, err := schema.Read(t.Context(), c, "chat")
+	if err != nil || len(tables) != 2 || !strings.HasPrefix(written, schema.TypeScript(tables, false)) {
+		t.Errorf("Read: %v, %v", tables, err)
 	}
 	k.want(1, "", `no tables in namespace "empty"`, "", ts("--namespace", "empty", "--out", file)...)
 	if read(t, file) != written {

@@ -19,7 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
 	"github.com/kalamdb/kalamdb-go/cli/internal/secretparam"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
-	"github.com/kalamdb/kalamdb-go/cli/schema"
+	"github.com/kalamdb/kalamdb-go/cli/internal/typegen"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
@@ -171,7 +171,11 @@ func (s *session) writeTypes(ctx context.Context) error {
 	if all := s.applied.Namespaces(); len(all) == 1 {
 		namespace = all[0]
 	}
-	text, err := schema.TypeScriptModule(ctx, s.db.server.Root, namespace)
+	generate := typegen.TypeScriptModule
+	if filepath.Ext(s.Types) == ".dart" {
+		generate = typegen.DartLibrary
+	}
+	text, err := generate(ctx, s.db.server.Root, namespace)
 	if err != nil {
 		return fmt.Errorf("the types were not written: %w", err)
 	}
@@ -189,7 +193,7 @@ func (s *session) writeTypes(ctx context.Context) error {
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 
-var generatedTypes = regexp.MustCompile(`^\W*//.*kalam schema ts`)
+var generatedTypes = regexp.MustCompile(`^\W*//.*kalam schema (ts|dart)`)
 
 func (s *session) readSQL(name string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(s.Project, name))

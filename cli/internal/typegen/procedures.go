@@ -1,4 +1,4 @@
-package schema
+package typegen
 
 import (
 	"context"
@@ -44,6 +44,17 @@ func readProcedures(ctx context.Context, c *client.Client, namespace string) ([]
 		all = append(all, p)
 	}
 	return all, nil
+}
+
+// lastOfEachName returns the columns that a client's row has: the last of those with equal names.
+func lastOfEachName(columns []field) []field {
+	var distinct []field
+	for i, f := range columns {
+		if !slices.ContainsFunc(columns[i+1:], func(later field) bool { return later.Name == f.Name }) {
+			distinct = append(distinct, f)
+		}
+	}
+	return distinct
 }
 
 func (m *module) writeProcedures(procedures []procedure) {
@@ -100,10 +111,7 @@ func (m *module) writeResult(columns []field) {
 		return
 	}
 	m.WriteString("    row: {\n")
-	for i, f := range columns {
-		if slices.ContainsFunc(columns[i+1:], func(later field) bool { return later.Name == f.Name }) {
-			continue // a row has the last of them
-		}
+	for _, f := range lastOfEachName(columns) {
 		var types []string
 		for _, t := range f.Types {
 			types = append(types, m.returned(Column{Type: t}))

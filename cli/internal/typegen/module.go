@@ -1,13 +1,11 @@
-package schema
+package typegen
 
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -15,34 +13,21 @@ import (
 // the interfaces of TypeScript, then Database and Schema for Kysely, Procedures, and the constant
 // schema for the offline client. It doesn't import Kysely.
 func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (string, error) {
-	namespace = strings.ToLower(namespace)
-	tables, noTables := Read(ctx, c, namespace)
-	if noTables != nil && !fault.Is(noTables, fault.TableNotFound) {
-		return "", noTables
-	}
-	relations, err := readRelations(ctx, c, namespace)
+	d, err := describe(ctx, c, namespace)
 	if err != nil {
 		return "", err
 	}
-	procedures, err := readProcedures(ctx, c, namespace)
+	public, err := publicRelations(ctx, c, d.relations)
 	if err != nil {
 		return "", err
-	}
-	public, err := publicRelations(ctx, c, relations)
-	if err != nil {
-		return "", err
-	}
-	ofApp := func(r relation) bool { return r.namespace != "system" }
-	if noTables != nil && !slices.ContainsFunc(relations, ofApp) && len(procedures) == 0 {
-		return "", noTables
 	}
 	// Tables are named first, so that one called "database" keeps the name of its interface.
-	text, taken := tableInterfaces(tables, namespace == "")
+	text, taken := TableInterfaces(d.tables, d.namespace == "")
 	m := module{taken: taken, int64: free(taken, "_Int64"), column: free(taken, "ColumnType")}
 	m.WriteString(text)
-	m.writeDatabase(withFileTables(relations), namespace)
-	m.writeProcedures(procedures)
-	m.writeDefinitions(public, procedures)
+	m.writeDatabase(withFileTables(d.relations), d.namespace)
+	m.writeProcedures(d.procedures)
+	m.writeDefinitions(public, d.procedures)
 	return m.String(), nil
 }
 
