@@ -51,7 +51,7 @@ examples/team-chat/node_modules: examples/team-chat/package-lock.json
 	cd examples/team-chat && npm ci --loglevel=error && touch node_modules
 
 # The tests of chat build the client, which the others need too.
-example: build examples/team-chat/node_modules ## play the examples and the templates, in Chromium (needs Node 26, npm and Chromium)
+example: build examples/team-chat/node_modules dart-apps ## play the examples and the templates, in Chromium (needs Node 26, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm run test:schema

@@ -20,7 +20,11 @@ dart-sdk:
 
 dart: build lint-dart ## check the Dart client and test it against a server (needs micromamba or Dart 3.12)
 	@$(call dart_tests,test/*_test.dart)
+dart-apps: build dart-sdk sdk-build examples/team-chat/node_modules ## test the generated Dart classes, the Flutter guide and the terminal chat (needs micromamba or Dart 3.12, Node 26, npm and Chromium)
+	@$(call in_dart,KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_DART=$(DART) \
+	    node ../typescript/test/run.mjs $(abspath $(wildcard tests/clients/dart/*.test.mjs)))
 lint-dart: dart-sdk ## check the format of the Dart code, and analyze it (needs micromamba or Dart 3.12)
-	@$(call in_dart,$(DART) format --output=none --set-exit-if-changed . && $(DART) analyze --fatal-infos)
+	@$(call in_dart,$(DART) format --output=none --set-exit-if-changed --page-width=100 . ../../tests/clients/dart && \
+	    $(DART) analyze --fatal-infos)
 smoke-dart: build dart-sdk ## run the Dart client's tests of live queries
 	@$(call dart_tests,test/live_test.dart)
