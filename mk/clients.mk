@@ -88,10 +88,27 @@ lint-python: python-tools
 	    $(PYTHON)/ruff format --check --config pyproject.toml $$f && \
 	    MYPYPATH=src:tests $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy $$f
 
-smoke-typescript: build sdk-build ## run the TypeScript client's tests of queries and live queries
+# conformance runs the tests $(1) of tests/conformance, with the adapter's command $(2).
+conformance = KALAM_ADAPTER='$(2)' $(call gotest,$@) -count=1 $(call select,./tests/conformance,$(1))
+conformance: conformance-go conformance-typescript conformance-python conformance-dart ## play the protocol's scenarios to all clients (needs Node 26, npm, Python 3.15, and micromamba or Dart 3.12)
+conformance-go: $(GOTESTSUM) ## play them to the Go client
+	@$(call conformance,^TestGo)
+conformance-typescript: sdk-build $(GOTESTSUM) ## play them to the TypeScript client
+	@$(call conformance,^TestAdapter,node sdk/typescript/test/conformance/adapter.ts)
+PYTHON_ADAPTER := env PYTHONPATH=sdk/python/src .cache/python/bin/python sdk/python/tests/conformance_adapter.py
+conformance-python: python-tools $(GOTESTSUM) ## play them to Python's AsyncClient and Client
+	@$(call conformance,^TestAdapter,$(PYTHON_ADAPTER))
+	@$(call conformance,^TestAdapter,$(PYTHON_ADAPTER) blocking)
+conformance-dart: dart-sdk $(GOTESTSUM) ## play them to the Dart client
+	@$(if $(DART),$(call conformance,^TestAdapter,$(DART) --enable-asserts sdk/dart/test/conformance_adapter.dart),\
+	    .ci/skip "$@ (neither micromamba nor dart is installed)")
+conformance-server: build $(GOTESTSUM) ## check the scenarios against the server; KALAM_REWRITE=1 records them again
+	@$(call conformance,^TestServer)
+
+smoke-typescript: build sdk-build conformance-typescript ## run the TypeScript client's tests of queries and live queries
 	cd sdk/typescript && KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_JOBS=$(JOBS) \
 	    npm test -- test/sql.test.mjs test/live.test.mjs
-smoke-python: build python-tools ## run the Python client's tests of queries, live queries and the chat writer
+smoke-python: build python-tools conformance-python ## run the Python client's tests of queries, live queries and the chat writer
 	$(PYTEST) tests/test_query.py tests/test_live.py tests/test_ai.py
 smoke-mysql: build $(GOTESTSUM) ## use a server with PyMySQL and SQLAlchemy
 	@$(MAKE) -s -C tests/clients/mysqlclients python
