@@ -1,6 +1,6 @@
 # The suites, in the order in which they run. Each is a target of the Makefile.
 
-servers='e2e rolling simulated scenarios race-quick'
+servers='e2e conformance-server rolling simulated scenarios race-quick'
 # With SAMPLE, as in the gate, these run only a share of their tests.
 sampled='go-processes go-cluster go-long race-slow race-raft race-cluster'
 
@@ -11,8 +11,8 @@ gate="test-programs verify lint-clients lint-dart test $servers
 # make test-system, make test-packages and make test-all
 system="$servers $sampled upgrade-old"
 packages='mysqld go-packages short-bucket emulators test-release short-bench official duckdb site
-    sdk test-console example providers nextjs phone mysql-clients python python-chat dart native-packages'
-all="verify lint-clients test $system $packages
+    sdk test-console example providers nextjs phone mysql-clients python python-chat dart conformance native-packages'
+all="verify lint-clients lint-dart test $system $packages
     test-six-nodes mysql-clients-oracle mysql-suites model-names real-model moving verify-uploads
     crash-files crash-flows fuzz noisy greedy live-calls recovery slow-bucket soak"
 
@@ -24,7 +24,7 @@ required_programs() {
     race*) echo "${CC:-cc}" ;;
     official) echo cargo ;;
     native-packages) echo xz ;;
-    lint-clients | recovery) echo python3 npm ;;
+    lint-clients | recovery | conformance) echo python3 npm ;;
     python | smoke-python | smoke-mysql | site | mysql-suites | model-names) echo python3 ;;
     python-chat) echo python3 node npm chromium ;;
     real-model) echo python3 micromamba ;;

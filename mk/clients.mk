@@ -100,8 +100,8 @@ conformance-python: python-tools $(GOTESTSUM) ## play them to Python's AsyncClie
 	@$(call conformance,^TestAdapter,$(PYTHON_ADAPTER))
 	@$(call conformance,^TestAdapter,$(PYTHON_ADAPTER) blocking)
 conformance-dart: dart-sdk $(GOTESTSUM) ## play them to the Dart client
-	@$(if $(DART),$(call conformance,^TestAdapter,$(DART) --enable-asserts sdk/dart/test/conformance_adapter.dart),\
-	    .ci/skip "$@ (neither micromamba nor dart is installed)")
+	@$(call in_dart,cd $(CURDIR) && $(call conformance,^TestAdapter,$(DART) --enable-asserts sdk/dart/test/conformance_adapter.dart))
+smoke-dart: conformance-dart
 conformance-server: build $(GOTESTSUM) ## check the scenarios against the server; KALAM_REWRITE=1 records them again
 	@$(call conformance,^TestServer)
 
