@@ -106,6 +106,10 @@ func (r *recorder) perform(ctx context.Context, s *step) (err error) {
 	old := *s
 	switch {
 	case s.Invented:
+		if seq := field[string](s.Server, "seq"); integer(seq) > 0 && integer(seq) < inventedSeqs &&
+			r.actual[seq] == "" {
+			return fmt.Errorf("use a seq that the server has sent, or one above %d", inventedSeqs)
+		}
 		if s.Close != nil {
 			r.disconnect()
 		} else if s.Server["type"] == "unsubscribed" || s.Server["type"] == "error" {

@@ -21,6 +21,9 @@ var variableKinds = map[string]string{
 // firstSeq is just above 2^53, so that a client that reads seqs as floats confuses neighbours.
 const firstSeq = 1<<53 + 3
 
+// Seqs above inventedSeqs are written by hand. They are later than any of the server's.
+const inventedSeqs = 9_000_000_000_000_000_000
+
 // With KALAM_REWRITE=1, this test writes the files instead of comparing them.
 func TestServer_sendsWhatTheScenariosRecord_system(t *testing.T) {
 	server := testkit.Start(t)
@@ -96,7 +99,7 @@ func renameVariables(s *scenario) {
 					return 1
 				case ok && strings.HasSuffix(key, "_at"):
 					return "2027-01-01T00:00:00Z"
-				case ok && variableKinds[key] != "" && text != "0":
+				case ok && variableKinds[key] != "" && text != "0" && integer(text) < inventedSeqs:
 					return f(variableKinds[key], text)
 				}
 				return v
