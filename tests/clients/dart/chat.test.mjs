@@ -96,7 +96,8 @@ test("the terminal chat", async (t) => {
     assert.deepEqual(inTerminal.filter((text) => text.includes("page")), fromAna);
     const onPage = await ana.getByRole("article").getByText(/^from the /).allTextContents();
     assert.deepEqual(onPage, inTerminal);
-    assert.equal(terminal.output.match(/Ramen/g).length, 1);
+    const messages = terminal.output.match(/^\w+: .*/gm);
+    assert.deepEqual(messages, [...new Set(messages)]);
   });
 
   await step("it ends with its input, and explains mistakes", async () => {
