@@ -95,7 +95,7 @@ func (b *Builder) exactNumber(e *Expr, use numberUse) *Expr {
 		})
 	}
 	return b.parsedNumber(e, t, "exact", use, func(f *Frame, text string) value.Value {
-		if len(text) <= ddl.MaxPrecision && !strings.ContainsAny(text, "eE") {
+		if len(text) <= ddl.MaxPrecision+len("-0.") && !strings.ContainsAny(text, "eE") {
 			return decimal.Parse(text).Value()
 		}
 		return decimal.FromFloat(parseFloat(f, text, isGiven(e))).Value()
