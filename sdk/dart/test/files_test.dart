@@ -57,6 +57,16 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     await expectCode(collect(files.download('large')), 'UNREACHABLE');
   });
 
+  test('a delete whose response is lost succeeds, and the next one does not', () async {
+    final proxy = await Proxy.start(server);
+    final files = (await server.signedIn(via: proxy)).files();
+    await files.upload('a', FileData.bytes([1]));
+    proxy.loseResponseTo = 'DELETE /v1/files';
+    await files.delete('a');
+    expect(proxy.count('DELETE /v1/files'), 2);
+    await expectCode(files.delete('a'), 'FILE_NOT_FOUND');
+  });
+
   test('an upload ends with its login', () async {
     final db = await server.signedIn();
     final upload = db.files().upload(

@@ -103,6 +103,81 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     expect(seen.events.skip(before).every((rows) => rows.length >= 5), true);
   });
 
+  List<int> downFrom(int first, int last) => [for (var id = first; id >= last; id--) id];
+
+  test('a window keeps its older rows when new ones arrive during a pause', () async {
+    final db = await server.signedIn();
+    await insert(db, downFrom(10, 1));
+    final query = ids(db, 'ORDER BY id DESC LIMIT 2');
+    final seen = Recorder(query);
+    await query.loadOlder(2);
+    await seen.shows([10, 9, 8, 7]);
+    final before = seen.events.length;
+    for (final (first, last) in [(11, 11), (30, 12)]) {
+      db.pause();
+      await insert(db, downFrom(first, last));
+      db.wake();
+      await seen.shows(downFrom(first, 7));
+    }
+    expect(seen.events.skip(before).every((rows) => rows.last == 7), true);
+    db.pause();
+    await insert(db, downFrom(1200, 31));
+    db.wake();
+    await seen.shows(downFrom(1200, 201));
+  });
+
+  test("at the server's limit, loadOlder loads the rows that fit and returns false", () async {
+    final db = await server.signedIn();
+    await insert(db, downFrom(1100, 1));
+    final query = ids(db, 'ORDER BY id DESC LIMIT 50');
+    final seen = Recorder(query);
+    expect(await query.loadOlder(913), true);
+    expect([await query.loadOlder(50), query.rows], [false, downFrom(1100, 101)]);
+    expect(await query.loadOlder(50), false);
+    await insert(db, [1101]);
+    await seen.shows(downFrom(1101, 102));
+  });
+
+  test('a backlog of commits to a large result does not block the event loop', () async {
+    final db = await server.signedIn();
+    await insert(db, downFrom(10000, 1));
+    final query = db.live('SELECT * FROM notes').mapRows((row) => row['body']);
+    final seen = Recorder(query);
+    await eventually(() => seen.events.length, 1);
+    expect(identical(query.rows, seen.events.single), true);
+    var round = 0;
+    Future<bool> catchesUpSmoothly() async {
+      final body = '${++round}';
+      db.pause();
+      await Future.wait([
+        for (var first = 1; first <= 8; first++)
+          Future.forEach([
+            for (var id = first; id <= 2000; id += 8) id,
+          ], (id) => db.query('UPDATE notes SET body = ? WHERE id = ?', params: [body, id])),
+      ]);
+      db.wake();
+      var isSmooth = true;
+      while (seen.events.last.take(2000).any((seen) => seen != body)) {
+        final turn = Stopwatch()..start();
+        await Future<void>.delayed(const Duration(milliseconds: 1));
+        isSmooth &= turn.elapsedMilliseconds < 250;
+      }
+      return isSmooth;
+    }
+
+    await eventually(catchesUpSmoothly, true); // a busy machine can spoil a round
+  });
+
+  test('rows with an ENUM key are not sorted as text', () async {
+    await server.root.query("CREATE USER TABLE sizes (size ENUM('s', 'm', 'l') PRIMARY KEY)");
+    final db = await server.signedIn();
+    final seen = Recorder(db.live('SELECT size FROM sizes').mapRows((row) => row['size']));
+    await seen.shows(<String>[]);
+    await db.query("INSERT INTO sizes VALUES ('s')");
+    await db.query("INSERT INTO sizes VALUES ('m')");
+    await seen.shows(['s', 'm']);
+  });
+
   test('loadOlder works right after a resume, and its refusal does not end the query', () async {
     final db = await server.signedIn();
     await insert(db, [1, 2]);

@@ -68,11 +68,22 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
   });
 
   test('signing out removes a login that can never be read', () async {
-    final store = Keychain()..text = '{"version": 2}';
-    final db = newClient(server.url, store: store);
-    await expectCode(db.auth.restore(), 'LOGIN_STORE_FAILED');
-    await expectCode(db.auth.signOut(), 'LOGIN_STORE_FAILED');
-    expect([await db.auth.restore(), store.text], [null, null]);
+    final file = File('${(await temporaryDirectory()).path}/login');
+    for (final text in ['', '{', '{}', '{"version": 1}', '{"version": 2}', '\xff']) {
+      await file.writeAsString(text, encoding: latin1);
+      final db = newClient(server.url, store: FileLoginStore(file));
+      final error = await expectCode(db.auth.restore(), 'LOGIN_STORE_FAILED');
+      expect([error.retryable, error.message.contains('signOut')], [false, true]);
+      await db.auth.signOut();
+      expect([await db.auth.restore(), file.existsSync()], [null, false]);
+    }
+  });
+
+  test('a sign-out fails if it cannot end a login that may be valid', () async {
+    final locked = newClient(server.url, store: Keychain()..isLocked = true);
+    await expectCode(locked.auth.signOut(), 'LOGIN_STORE_FAILED');
+    final damaged = newClient(server.url, store: Keychain()..text = '{');
+    await expectCode(damaged.auth.signOut(everywhere: true), 'LOGIN_STORE_FAILED');
   });
 
   test('a new guest is rejected unless it is stored', () async {

@@ -217,6 +217,48 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     expect(await bodies(db), <String>[]);
   });
 
+  test('no response is delivered after a change of user', () async {
+    final proxy = await Proxy.start(server);
+    final requests = <String, Future<Object?> Function(KalamClient)>{
+      'SELECT body': bodies,
+      'missing': (db) => db.query('SELECT * FROM missing'),
+      'INSERT': (db) => db.query(insertNote, params: ['a']),
+      'GET /v1/files/app?': (db) => db.files().list(),
+      'GET /v1/files/app/empty': (db) => db.files().download('empty').toList(),
+    };
+    final db = await server.signedIn(via: proxy);
+    for (final MapEntry(key: text, value: request) in requests.entries) {
+      await db.files().upload('empty', FileData.bytes([]));
+      final changed = Completer<void>();
+      proxy.delayResponseTo = (text: text, until: changed.future);
+      final refused = expectCode(request(db), 'AUTH_REQUIRED');
+      await eventually(() => proxy.delayResponseTo, null);
+      await db.auth.signIn(await server.newUser(), password);
+      changed.complete();
+      expect((await refused).message.contains('may have taken effect'), true);
+    }
+  });
+
+  test('queued writes do not each wait out an outage', () async {
+    final proxy = await Proxy.start(server);
+    const options = KalamOptions(
+      retryFor: Duration(seconds: 1),
+      minBackoff: Duration(milliseconds: 2),
+    );
+    final db = await server.signedIn(via: proxy, options: options);
+    proxy
+      ..isDown = true
+      ..cut();
+    await Future.wait([
+      for (var i = 0; i < 20; i++) expectCode(db.query(insertNote, params: ['a']), 'UNREACHABLE'),
+    ]);
+    // A write that has the whole second makes at least 9 attempts.
+    expect(proxy.refused < 20 * 5, true, '${proxy.refused} < 100');
+    proxy.isDown = false;
+    await db.query(insertNote, params: ['b']);
+    expect(await bodies(db), ['b']);
+  });
+
   test('a request times out, and fails when the client is closed', () async {
     var requests = 0;
     const options = KalamOptions(requestTimeout: Duration(milliseconds: 50), maxAttempts: 2);

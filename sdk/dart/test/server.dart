@@ -169,6 +169,9 @@ final class Proxy {
   /// The next request that contains this is served, but its response is lost with its connection.
   String? loseResponseTo;
 
+  /// The next request that contains the text is served, but its response waits for the future.
+  ({String text, Future<void> until})? delayResponseTo;
+
   /// The connection is cut once clients have sent or received this many more bytes.
   int? cutAfterBytes;
 
@@ -199,6 +202,7 @@ final class Proxy {
       return client.destroy();
     }
     var losesResponse = false;
+    Future<void>? delay;
     void close() {
       client.destroy();
       server.destroy();
@@ -215,12 +219,17 @@ final class Proxy {
             losesResponse = true;
             loseResponseTo = null;
           }
+          if (delayResponseTo case final wanted? when text.contains(wanted.text)) {
+            delay = wanted.until;
+            delayResponseTo = null;
+          }
         }
         if (_frozen.contains(from)) return;
         if (cutAfterBytes case final left?) {
           cutAfterBytes = left > bytes.length ? left - bytes.length : null;
           if (cutAfterBytes == null) return close();
         }
+        if (from == server && delay != null) return delay!.then((_) => to.add(bytes)).ignore();
         losesResponse && from == server ? close() : to.add(bytes);
       });
     }

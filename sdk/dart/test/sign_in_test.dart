@@ -169,6 +169,30 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     });
   }
 
+  test('a user stays signed in if the response to a new password is lost', () async {
+    final proxy = await Proxy.start(server);
+    final db = newClient(proxy.url, store: MemoryLoginStore());
+    final guest = await db.auth.signInAsGuest();
+    await db.query('INSERT INTO notes VALUES (1)');
+    final seen = notes(db);
+    await seen.shows([1]);
+    proxy.loseResponseTo = 'auth/upgrade';
+    final user = (await db.auth.upgradeGuest('lost@example.com', password)).user;
+    expect([user.id, user.isGuest], [guest.id, false]);
+    proxy.loseResponseTo = 'auth/password';
+    await db.auth.changePassword(password, '$password 2');
+    await db.query('INSERT INTO notes VALUES (2)');
+    await seen.shows([1, 2]);
+    expect(proxy.count('auth/login'), 2);
+
+    // This upgrade is refused, so the guest stays.
+    final other = newClient(proxy.url, store: MemoryLoginStore());
+    final second = await other.auth.signInAsGuest();
+    proxy.loseResponseTo = 'auth/upgrade';
+    await expectCode(other.auth.upgradeGuest('lost@example.com', 'short'), 'UNREACHABLE');
+    expect(await other.auth.me(), second);
+  });
+
   test('a provider is linked, refuses, is cancelled and is unlinked', () async {
     final db = await server.signedIn();
     await expectCode(byBrowser(client(), 'linked', link: true), 'AUTH_REQUIRED');
@@ -213,8 +237,12 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
   });
 
   test('deleting the account signs out for good', () async {
-    final db = client();
+    final proxy = await Proxy.start(server);
+    final db = newClient(proxy.url, store: MemoryLoginStore());
     await db.auth.signUp('leaving', password);
+    await notes(db).shows(<int>[]);
+    final noticed = db.auth.onChange.firstWhere((state) => state.user == null);
+    proxy.delayResponseTo = (text: 'ERASE USER', until: noticed);
     await db.auth.deleteAccount();
     expect(await db.auth.restore(), null);
     await expectCode(db.auth.signIn('leaving', password), 'INVALID_CREDENTIALS');
@@ -247,11 +275,27 @@ Future<void> main(List<String> arguments) => runTests(arguments, () async {
     final (old, current) = (await newAccessToken(), await newAccessToken());
     final answers = [Completer<String>(), Completer<String>()..complete(current)];
     var calls = 0;
-    final db = newClient(server.url, getToken: ({required expired}) => answers[calls++].future);
+    final db = newClient(
+      server.url,
+      getToken: ({required expired}) => answers[calls++ == 0 ? 0 : 1].future,
+    );
     final slow = expectCode(db.query('INSERT INTO notes VALUES (1)'), 'AUTH_REQUIRED');
     await db.query('SELECT 1');
     answers.first.complete(old);
     await slow;
+  });
+
+  test("a response is not delivered to a token source's next user", () async {
+    var token = await newAccessToken();
+    final (proxy, next) = (await Proxy.start(server), await newAccessToken());
+    final db = newClient(proxy.url, getToken: ({required expired}) async => token);
+    final changed = Completer<void>();
+    proxy.delayResponseTo = (text: 'SELECT', until: changed.future);
+    final refused = expectCode(db.query('SELECT 1'), 'AUTH_REQUIRED');
+    await eventually(() => proxy.delayResponseTo, null);
+    token = next;
+    changed.complete();
+    await refused;
   });
 
   test('a live query waits for a token source that fails', () async {

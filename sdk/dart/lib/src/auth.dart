@@ -48,7 +48,7 @@ final class KalamAuth {
 
   /// Reads the stored login, and returns its user without asking the server. If the store can't be
   /// read, it fails with `LOGIN_STORE_FAILED`, and the next operation reads it again. Only [signOut]
-  /// replaces such a login.
+  /// replaces such a login; call it if the error is not `retryable`, since the login is damaged.
   Future<KalamUser?> restore() => _login.restore();
 
   /// Asks the server for the user's account, and updates [user].
@@ -98,8 +98,10 @@ final class KalamAuth {
   }
 
   /// Gives a guest an address and a password. The id and the rows stay, and live queries resume.
-  Future<SignInResult> upgradeGuest(String email, String password) =>
-      _replaceLogin('upgrade', {'email': email, 'password': password}).then(_resultOf);
+  Future<SignInResult> upgradeGuest(String email, String password) => _replaceLogin('upgrade', {
+    'email': email,
+    'password': password,
+  }, newPassword: user?.isGuest == false ? null : password).then(_resultOf);
 
   /// Asks for a mail with a sign-in code.
   Future<void> requestCode(String email) => _postAnonymously('code', {'email': email});
@@ -217,8 +219,11 @@ final class KalamAuth {
       _postAnonymously('reset/confirm', {'token': token, 'disown': true});
 
   /// Changes the password and ends the user's other logins. Live queries resume.
-  Future<void> changePassword(String current, String password, {String? mfaCode}) =>
-      _replaceLogin('password', {'current': current, 'password': password, 'code': ?mfaCode});
+  Future<void> changePassword(String current, String password, {String? mfaCode}) => _replaceLogin(
+    'password',
+    {'current': current, 'password': password, 'code': ?mfaCode},
+    newPassword: password == current ? null : password,
+  );
 
   /// Sends a verification mail to a new address, which replaces the old one after [verifyEmail].
   Future<void> changeEmail(String email, {String? password, String? mfaCode}) =>
@@ -254,7 +259,7 @@ final class KalamAuth {
   Future<List<String>> newRecoveryCodes({String? password, String? mfaCode}) =>
       _send('totp/recovery', {'password': ?password, 'code': ?mfaCode}).then(_recoveryCodesOf);
 
-  /// Signs out at once, which ends the user's live queries and retries. It then removes the stored
+  /// Signs out at once, which ends the user's live queries and requests. It then removes the stored
   /// login and ends it on the server, with [everywhere] all of the user's logins. If either fails,
   /// it throws, but the client stays signed out.
   ///
@@ -270,16 +275,20 @@ final class KalamAuth {
       'params': [(await _login.fetchUser(session)).id],
       'request_id': newRequestId(),
     };
-    (await session.send(Request('POST', '/v1/api/sql', json: json))).confirm();
+    (await session.send(Request('POST', '/v1/api/sql', json: json, endsLogin: true))).confirm();
     if (session.isCurrent) await signOut();
   }
 
   bool get _isGuest => _login.tokens?.user.isGuest ?? false;
 
   /// Posts a request that takes the current login, if there is one, and may end it.
-  Future<Response> _replaceLogin(String route, Json json) => _connection.suspendDuring(
-    () => _login.signIn(() async => Request.auth(route, json, bearer: await _login.freshToken())),
-  );
+  Future<Response> _replaceLogin(String route, Json json, {String? newPassword}) =>
+      _connection.suspendDuring(
+        () => _login.signIn(
+          () async => Request.auth(route, json, bearer: await _login.freshToken()),
+          newPassword: newPassword,
+        ),
+      );
 
   Future<Response> _send(String route, Json json) => _login.bind().send(Request.auth(route, json));
 

@@ -83,8 +83,11 @@ final class KalamClient {
   /// Runs one statement. [params] are the values for its `$1` or `?` placeholders, and [files] those
   /// for `FILE('name')`.
   ///
-  /// Retries carry the same request id, so a write is applied only once, and later writes for the
-  /// same user or group wait for it. Set [requestId] to retry safely across a restart of the app.
+  /// Calls run concurrently, so writes may commit in any order. If the order matters, await each
+  /// one, or use [transaction].
+  ///
+  /// Retries carry the same request id, so a write is applied only once. Set [requestId] to retry
+  /// safely across a restart of the app.
   Future<QueryResult> query(
     String sql, {
     List<Object?> params = const [],
@@ -141,10 +144,10 @@ final class KalamClient {
 
   /// Returns a live query, which starts when it gets a listener.
   ///
-  /// Rows are in the order of the primary key, or of an ORDER BY. The query must select the primary
-  /// key, or name other unique columns in [key]. With [lastRows], it starts with only that many rows
-  /// from the end, and adds the new ones. A query on `namespace.groups.table` covers all of the
-  /// user's groups, with [lastRows] for each and the group's id in `_owner`.
+  /// Only ORDER BY guarantees the order of the rows. The query must select the primary key, or name
+  /// other unique columns in [key]. With [lastRows], it starts with only that many rows from the
+  /// end, and adds the new ones. A query on `namespace.groups.table` covers all of the user's
+  /// groups, with [lastRows] for each and the group's id in `_owner`.
   LiveQuery<KalamRow> live(
     String sql, {
     List<Object?> params = const [],

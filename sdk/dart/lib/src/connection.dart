@@ -46,6 +46,9 @@ final class Connection {
   static const _wakeTimeout = Duration(seconds: 3);
   static const _maxUnansweredPings = 2;
 
+  /// How long a backlog of messages may keep the app from drawing.
+  static const _maxBusyTime = Duration(milliseconds: 8);
+
   final Login login;
   final WarningLog log;
   final status = StateStream<ConnectionStatus>()..value = const ConnectionStatus(connected: false);
@@ -148,9 +151,11 @@ final class Connection {
       socket.done.ignore(); // the loop below ends too
       if (_link != link) return socket.close().ignore();
       _authenticate(token);
+      final busy = Stopwatch()..start();
       await for (final message in socket) {
         if (_link == link && login.isOutside) await login.recheck();
         if (_link == link) _receive(link, jsonDecode(message as String) as Json);
+        if (busy.elapsed > _maxBusyTime) await Future<void>.delayed(Duration.zero, busy.reset);
       }
       _closed(link, socket.closeReason);
     } on KalamException catch (error) {

@@ -124,5 +124,5 @@ KalamException notSignedIn() => KalamException('AUTH_REQUIRED', 'there is no log
 
 KalamException loginChanged() => KalamException(
   'AUTH_REQUIRED',
-  'the login that started this has ended; a write may still commit',
+  'the login that started this has ended; if it was a write, it may have taken effect',
 );

@@ -114,9 +114,16 @@ final class KalamFiles {
   }
 
   Future<void> delete(String path) async {
-    final request = Request('DELETE', _route(path), headers: groupHeaders(_group));
+    final request = Request(
+      'DELETE',
+      _route(path),
+      headers: groupHeaders(_group),
+      doneCode: 'FILE_NOT_FOUND',
+    );
     final response = await _login.bind().send(request);
-    if (response.status != 204) throw notFromServer('HTTP status ${response.status}');
+    if (response.status != 204 && response.status != 404) {
+      throw notFromServer('HTTP status ${response.status}');
+    }
   }
 
   Future<(List<KalamFile>, String)> _page(Session session, Map<String, String> query) async {

@@ -15,12 +15,14 @@ import 'values.dart';
 ///
 /// A lost connection is no error: the query resumes by itself. If the server ends the query, the
 /// stream ends with a [KalamException]. After a sign-out or a change of user, its code is
-/// `AUTH_REQUIRED`; listen again to get the new user's rows.
+/// `AUTH_REQUIRED`; listen again to get the new user's rows. If the login is ended elsewhere, it is
+/// `PERMISSION_DENIED`.
 final class LiveQuery<T> extends Stream<List<T>> {
   LiveQuery._(this._feed, this._convert);
 
   final _Feed _feed;
   final T Function(KalamRow) _convert;
+  final _results = Expando<List<T>>();
 
   /// The current result. Null until it has loaded, and without a listener.
   List<T>? get rows => switch (_feed.rows.value) {
@@ -39,8 +41,12 @@ final class LiveQuery<T> extends Stream<List<T>> {
   KalamException? get waitReason => _feed.subscription?.waitReason;
 
   /// Extends the window of a query with ORDER BY and LIMIT by [count] rows, which are then kept up
-  /// to date too. From then on, new rows at its start no longer push old ones out, up to the
-  /// server's limit. Returns whether there are more to load.
+  /// to date too. From then on, new rows at its start no longer push old ones out, even if they
+  /// arrive while the client is disconnected. Returns whether there are more to load.
+  ///
+  /// At the server's limit, 1,000 rows by default, it loads the rows that fit and returns false, and
+  /// new rows push old ones out again. Once the last listener has cancelled, the next one starts
+  /// with the query's own LIMIT.
   Future<bool> loadOlder(int count) async {
     if (count < 1) throw invalidParameter('the number of rows must be positive, got $count');
     final subscription = _feed.subscription;
@@ -56,7 +62,8 @@ final class LiveQuery<T> extends Stream<List<T>> {
     return LiveQuery._(_feed, (row) => (converted[row] ??= [convert(_convert(row))]).single);
   }
 
-  List<T> _convertAll(List<KalamRow> rows) => List.unmodifiable(rows.map(_convert));
+  List<T> _convertAll(List<KalamRow> rows) =>
+      _results[rows] ??= List.unmodifiable(rows.map(_convert));
 
   @override
   bool get isBroadcast => true;

@@ -195,7 +195,8 @@ final class Login {
   }
 
   /// Sends the request that [prepare] returns, and switches to the login in its response.
-  Future<Response> signIn(FutureOr<Request> Function() prepare) async {
+  /// [newPassword] is the password that the request gives to the signed-in user, if any.
+  Future<Response> signIn(FutureOr<Request> Function() prepare, {String? newPassword}) async {
     if (isOutside) {
       throw KalamException('UNSUPPORTED', 'this client has getToken; sign in at its provider');
     }
@@ -205,12 +206,38 @@ final class Login {
     final ended = Completer<void>();
     _signIns.add(ended.future);
     try {
-      final response = await transport.send(request);
+      final response = await _sendSignIn(request, newPassword);
       await _switchTo(response.read(Tokens.new), number);
       return response;
     } finally {
       _signIns.remove(ended.future);
       ended.complete();
+    }
+  }
+
+  /// If a new password was set but the response was lost, the old login has ended. This then signs
+  /// in by the user's id, since an address may belong to another account.
+  Future<Response> _sendSignIn(Request request, String? newPassword) async {
+    final user = tokens?.user.id;
+    try {
+      return await transport.send(request);
+    } on KalamException catch (error) {
+      final mayHaveRun = error.isForeign || restartCodes.contains(error.code);
+      if (!mayHaveRun || user == null || newPassword == null) rethrow;
+      final login = Request.auth('login', {
+        'user': user,
+        'password': newPassword,
+      }, repeatable: true);
+      try {
+        return await transport.send(login);
+      } on KalamException catch (cause) {
+        throw KalamException(
+          error.code,
+          'the server did not confirm the new password; try again, or sign in with it if you have '
+          'been signed out',
+          cause: cause,
+        );
+      }
     }
   }
 
@@ -241,10 +268,13 @@ final class Login {
   /// Ends the login here at once, and then in the store and on the server.
   Future<void> signOut({required bool everywhere}) async {
     final number = ++_lastStarted;
-    final loading = _isLoaded ? null : load();
-    if (loading != null) {
+    KalamException? readError;
+    if (!_isLoaded) {
       // Signing out is the way to get rid of a login that can never be read.
-      await loading.onError<KalamException>((_, _) => _storedOwners = {'unknown'});
+      await load().onError<KalamException>((error, _) {
+        _storedOwners = {'unknown'};
+        if (error.retryable || everywhere) readError = error;
+      });
       _isLoaded = true;
     }
     final old = tokens;
@@ -256,7 +286,7 @@ final class Login {
     _keep(null);
     await Future.wait([
       _save(),
-      ?loading, // if it has failed, the server is not notified
+      if (readError case final error?) Future<void>.error(error), // the server was not notified
       if (old != null) _endOnServer(old, everywhere),
       if (outsideToken != null && everywhere) _postLogout(outsideToken, everywhere),
     ]);
@@ -339,6 +369,13 @@ final class Session implements Credentials {
 
   void check() {
     if (!isCurrent) throw loginChanged();
+  }
+
+  @override
+  Future<void> confirmUser() async {
+    check();
+    await _login._outside?.ask();
+    check();
   }
 
   Future<Response> send(Request request) => _login.transport.send(request, credentials: this);

@@ -1,3 +1,4 @@
+import 'dart:convert';
 import 'dart:io';
 
 import 'errors.dart';
@@ -32,7 +33,7 @@ final class FileLoginStore implements LoginStore {
   @override
   Future<String?> read() async {
     try {
-      return await file.readAsString();
+      return utf8.decode(await file.readAsBytes(), allowMalformed: true);
     } on PathNotFoundException {
       return null;
     }
@@ -70,12 +71,20 @@ final class GuardedStore {
   var _hasWritten = false;
 
   /// Returns the parsed login, or null if there is none.
-  Future<T?> read<T>(T Function(String) parse) => _guard('read', () async {
-    final text = await _store.read();
-    final login = text == null ? null : parse(text);
+  Future<T?> read<T>(T Function(String) parse) async {
+    final text = await _guard('read', _store.read);
     if (!_hasWritten) _content = (text: text);
-    return login;
-  });
+    try {
+      return text == null ? null : parse(text);
+    } on Object {
+      // The parser's error is left out, since it may quote a token.
+      throw KalamException(
+        'LOGIN_STORE_FAILED',
+        'the stored login is damaged, or from a newer version of the app; call signOut to remove it',
+        retryable: false,
+      );
+    }
+  }
 
   /// Stores what [current] returns once the earlier writes have ended. Even a write that has
   /// timed out is waited for, since it could otherwise overwrite a later one.

@@ -17,6 +17,8 @@ final class Request {
     this.repeatable = true,
     this.brief = false,
     this.streamed = false,
+    this.endsLogin = false,
+    this.doneCode,
   }) : body = json == null ? body ?? const [] : utf8.encode(jsonEncode(json)),
        headers = {if (json != null) 'Content-Type': 'application/json', ...headers};
 
@@ -45,6 +47,12 @@ final class Request {
 
   /// Whether the caller reads the body of a success from [Response.source].
   final bool streamed;
+
+  /// Whether its success ends the login, which the client may notice before the response arrives.
+  final bool endsLogin;
+
+  /// The error that counts as success after a lost response, since the earlier attempt causes it.
+  final String? doneCode;
 }
 
 /// Returns the headers that name a group. dart:io sends only ASCII, and spaces at the ends of a

@@ -1,4 +1,5 @@
 import 'dart:convert';
+import 'dart:math';
 
 import 'cursor.dart';
 import 'errors.dart';
@@ -35,7 +36,8 @@ typedef _Entry = ({String id, KalamRow row});
 /// The result of a live query, built from its snapshot and changes.
 ///
 /// Rows keep the order of the snapshot. A new row goes to the position that its change names, or
-/// else to its place by key if the rows are in that order, or else to the end.
+/// else to its place by key if the rows are in that order, or else to the end. The order of an ENUM
+/// key is unknown, since the server does not send the list of labels.
 final class RowSet {
   RowSet(this.schema, this._lastRows);
 
@@ -49,17 +51,25 @@ final class RowSet {
 
   List<KalamRow> toList() => List.unmodifiable(_entries.map((entry) => entry.row));
 
+  Set<String> get ids => {..._entries.map((entry) => entry.id)};
+
+  /// Returns how many more rows a window needs at its end to reach as far as the [previous] rows.
+  int countMissing(Set<String> previous) {
+    final last = _entries.lastIndexWhere((entry) => previous.contains(entry.id));
+    if (last < 0) return previous.length;
+    return max(0, previous.difference(ids).length - (_entries.length - 1 - last));
+  }
+
   void addAll(List<Json> rows) => _entries.addAll(rows.map(_entryOf));
 
   /// Ends a snapshot, or the older rows of a window.
   void seal({required bool sort}) {
     _notePartial();
     if (schema.key.isEmpty) return;
-    if (sort) _entries.sort(_compare);
-    _isSorted = Iterable<int>.generate(_entries.length).every(_followsPrevious);
-    if (!_isSorted && {..._entries.map((entry) => entry.id)}.length < _entries.length) {
-      throw _ambiguous();
-    }
+    final canSort = schema.key.every((name) => schema.types[name] != 'Enum');
+    if (sort && canSort) _entries.sort(_compare);
+    _isSorted = canSort && Iterable<int>.generate(_entries.length).every(_followsPrevious);
+    if (!_isSorted && ids.length < _entries.length) throw _ambiguous();
   }
 
   void apply(Change change) {

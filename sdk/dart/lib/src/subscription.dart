@@ -15,7 +15,8 @@ typedef LiveRequest = ({Json fields, int? lastRows, int? batchSize, List<String>
 /// Keeps the result of one live query, across connections, for one user.
 ///
 /// [onRows] gets the result only when it is complete and at the end of a commit. While a new
-/// snapshot loads, the app keeps the rows that it has.
+/// snapshot loads, the app keeps the rows that it has. The list is built once for all commits that
+/// arrive in one turn of the event loop.
 final class Subscription {
   Subscription(this._connection, this._request, {required this.onRows, required this.onError}) {
     unawaited(_join(_connection.login.bind()));
@@ -54,6 +55,12 @@ final class Subscription {
 
   /// Whether the result is held back until rows that the app had are loaded again.
   var _isRegaining = false;
+
+  /// The rows of an extended window before a new snapshot, until one of them is found again.
+  Set<String>? _previousIds;
+
+  /// Set while there are commits that [onRows] has not got.
+  Timer? _publication;
   var _isEnded = false;
 
   Future<void> _join(Session session) async {
@@ -99,10 +106,11 @@ final class Subscription {
   void end([KalamException? error]) {
     if (_isEnded) return;
     _isEnded = true;
+    _flush();
     _retry?.cancel();
     _unsubscribe();
     _connection.remove(this);
-    _window.end(error ?? KalamException('CANCELLED', 'the live query was cancelled'));
+    _window.fail(error ?? KalamException('CANCELLED', 'the live query was cancelled'));
     if (error != null) onError(error);
   }
 
@@ -200,9 +208,20 @@ final class Subscription {
     } on KalamException {
       throw Inconsistent('older rows that are already in the result');
     }
-    _isRegaining = false;
+    _window.answered(fits: true);
+    _continueWindow(hasMore: hasMore);
+  }
+
+  /// Asks for the rows that are still missing after a response to `load_older`. New rows may have
+  /// pushed the previous ones far back while the client was disconnected.
+  void _continueWindow({required bool hasMore}) {
+    final previous = hasMore && !_window.isFull ? _previousIds : null;
+    final missing = previous == null ? 0 : _rows!.countMissing(previous);
+    if (missing == 0 || missing < previous!.length) _previousIds = null;
+    _window.require(missing);
+    _isRegaining = missing > 0 || _window.isBisecting;
     _publish();
-    if (_window.isWaiting) _window.answered(hasMore: hasMore);
+    if (!_isRegaining) _window.completeCalls(hasMore: hasMore);
     _requestOlder();
   }
 
@@ -217,7 +236,10 @@ final class Subscription {
     }
     _commit.add(change);
     if (!change.endsCommit) return;
+    final publication = _publication;
+    _publication = null; // half a commit must not be published if a change does not fit
     _commit.forEach(_rows!.apply);
+    _publication = publication;
     cursor.commit(change);
     _reloads = 0;
     if (_window.keepsRows && _commit.any((c) => c.type == 'insert' && c.position == 0)) {
@@ -227,10 +249,16 @@ final class Subscription {
       _requestOlder();
     }
     _commit.clear();
-    _publish();
+    _publication ??= Timer(Duration.zero, _flush);
+  }
+
+  void _flush() {
+    if (_publication != null) _publish();
   }
 
   void _publish() {
+    _publication?.cancel();
+    _publication = null;
     if (!_isRegaining) onRows(_rows!.toList());
   }
 
@@ -242,10 +270,8 @@ final class Subscription {
   void _refused(KalamException error) {
     const aboutWindow = {'INVALID_PARAMETER', 'LIVE_UNSUPPORTED_QUERY', 'UNSUPPORTED'};
     if (_window.isWaiting && aboutWindow.contains(error.code)) {
-      _window.refused(error);
-      _isRegaining = false;
-      _publish();
-      return _requestOlder();
+      error.code == 'INVALID_PARAMETER' ? _window.answered(fits: false) : _window.fail(error);
+      return _continueWindow(hasMore: _window.isBisecting);
     }
     detach();
     if (error.code == 'CURSOR_TOO_OLD' && cursor.value != null) return _reload();
@@ -266,6 +292,8 @@ final class Subscription {
   }
 
   void _discardRows() {
+    _flush();
+    if (_window.isExtended) _previousIds ??= _rows?.ids;
     cursor.clear();
     _window.reset();
     _commit.clear();

@@ -5,8 +5,8 @@ import 'user.dart';
 
 /// Returns the token of whoever is signed in at an outside provider, or null if nobody is.
 ///
-/// It is called before each operation, and at most once a second while live rows arrive, so it
-/// should use a cache. `expired` is true if the server has refused the cached token.
+/// It is called before and after each request, and at most once a second while live rows arrive, so
+/// it should use a cache. `expired` is true if the server has refused the cached token.
 typedef TokenSource = Future<String?> Function({required bool expired});
 
 /// Calls a [TokenSource], and notices when its user changes.

@@ -13,6 +13,9 @@ abstract interface class Credentials {
 
   /// Whether the server's refusal of a token with this code may be cured by another token.
   bool canReplaceToken(String code);
+
+  /// Fails unless the operation's user is still signed in.
+  Future<void> confirmUser();
 }
 
 /// Sends requests, and repeats them where that is safe.
@@ -38,13 +41,18 @@ final class Transport {
   var _reached = false;
   bool isClosed = false;
 
-  /// Returns a response with a status below 300, or throws a [KalamException].
+  /// Returns a response with a status below 300 or the `doneCode`, or throws a [KalamException].
   Future<Response> send(Request request, {Credentials? credentials, QueuedWrite? write}) async {
     var spent = Duration.zero;
     var grace = _wakeGrace;
+    var mayHaveRun = false;
     String? refused;
     for (var number = 1; ; number++) {
-      await write?.waitForTurn();
+      final queued = Stopwatch()..start();
+      if (await write?.waitForTurn() case final outage? when options.maxAttempts == null) {
+        spent += queued.elapsed; // or each queued write would wait out the outage in its turn
+        if (spent >= options.retryFor) throw write!.outage = outage;
+      }
       final token = await credentials?.token(refused: refused);
       if (isClosed) throw clientClosed();
       final attempt = Attempt(request);
@@ -62,14 +70,17 @@ final class Transport {
       try {
         final response = await attempt.run(_http, Uri.parse(url + request.path), headers, timeout);
         _reached = true;
+        if (credentials != null) await _confirmUser(credentials, request, response);
         if (response.status < 300) return response;
         failure = response.error;
+        if (mayHaveRun && failure.code == request.doneCode) return response;
         if (response.retryAfter > wait) wait = response.retryAfter;
       } on KalamException catch (error) {
         failure = error;
       } finally {
         _attempts.remove(attempt);
       }
+      mayHaveRun |= restartCodes.contains(failure.code);
       final mayResend = request.repeatable || (failure.code == 'TOKEN_EXPIRED');
       if (token != null && refused == null && mayResend) {
         if (credentials!.canReplaceToken(failure.code)) {
@@ -84,8 +95,21 @@ final class Transport {
         continue;
       }
       spent += (watch.elapsed < timeout ? watch.elapsed : timeout) + wait; // sleep doesn't count
-      if (!_mayRetry(failure, number, spent)) throw failure;
+      if (!_mayRetry(failure, number, spent)) {
+        if (restartCodes.contains(failure.code)) write?.outage = failure;
+        throw failure;
+      }
       await delay(wait);
+    }
+  }
+
+  /// Keeps a response, even an error, from whoever has signed in meanwhile.
+  Future<void> _confirmUser(Credentials credentials, Request request, Response response) async {
+    try {
+      if (!request.endsLogin) await credentials.confirmUser();
+    } on KalamException {
+      if (request.streamed && response.status < 300) await response.source.listen(null).cancel();
+      rethrow;
     }
   }
 

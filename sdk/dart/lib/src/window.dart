@@ -1,73 +1,79 @@
 import 'dart:async';
+import 'dart:math';
 
 import 'errors.dart';
 
-/// Tracks the rows that were asked for after the LIMIT of a live query. One `load_older` is sent at
-/// a time, so that each response has an owner.
+/// Tracks the rows that were asked for after the LIMIT of a live query. All counts are of such rows.
+///
+/// One `load_older` is sent at a time, so that each response has an owner. The server refuses a
+/// request that exceeds its limit as a whole, so the rows that fit are found by bisection.
 final class Window {
-  /// The rows that the server has granted, which are asked for again after a new snapshot.
+  var _wanted = 0;
   var _granted = 0;
-  var _next = _OlderRequest();
-  _OlderRequest? _sent;
 
-  /// Whether new rows at the start should extend the window, rather than push old ones out.
-  bool keepsRows = false;
+  /// The count in the request that has no response yet.
+  var _sent = 0;
+
+  /// The smallest extension that the server has refused.
+  int? _tooMany;
+
+  /// The calls of [loadOlder], with the extension that each waits for.
+  final _callers = <Completer<bool>, int>{};
 
   bool get isExtended => _granted > 0;
-  bool get isWaiting => _sent != null;
+  bool get isWaiting => _sent > 0;
+  bool get isFull => _tooMany == _granted + 1;
+  bool get isBisecting => _tooMany != null && !isFull;
 
-  void grow(int count) => _next.count += count;
+  /// Whether new rows at the start should extend the window, rather than push old ones out.
+  bool get keepsRows => _wanted > 0 && !isFull;
+
+  void grow(int count) => _wanted += count;
+
+  /// Asks for [count] more rows than were granted, unless that many are already wanted.
+  void require(int count) => _wanted = max(_wanted, _granted + count);
 
   Future<bool> loadOlder(int count) {
-    grow(count);
-    keepsRows = true;
+    if (isFull) return Future.value(false);
+    grow(min(count, 1 << 30));
     final answer = Completer<bool>();
-    _next.callers.add(answer);
+    _callers[answer] = _wanted;
     return answer.future;
   }
 
   /// Returns the number of rows to ask for now, if any.
   int? takeRequest() {
-    if (isWaiting || _next.count == 0) return null;
-    final request = _sent = _next;
-    _next = _OlderRequest();
-    return request.count;
+    if (isWaiting) return null;
+    _sent = _tooMany == null ? _wanted - _granted : (_tooMany! - _granted) ~/ 2;
+    return isWaiting ? _sent : null;
   }
 
-  void answered({required bool hasMore}) {
-    final request = _sent!;
-    _sent = null;
-    _granted += request.count;
-    for (final caller in request.callers) {
-      caller.complete(hasMore);
-    }
+  void answered({required bool fits}) {
+    fits ? _granted += _sent : _tooMany = _granted + _sent;
+    _sent = 0;
+    if (isFull) _wanted = _granted;
   }
 
-  void refused(KalamException error) {
-    keepsRows = false;
-    for (final caller in _sent!.callers) {
+  /// Completes the calls whose rows have arrived, or all of them if no more rows fit.
+  void completeCalls({required bool hasMore}) => _callers.removeWhere((caller, wanted) {
+    if (isFull || wanted <= _granted) caller.complete(hasMore && !isFull);
+    return caller.isCompleted;
+  });
+
+  /// Gives up the rows that have not been granted.
+  void fail(KalamException error) {
+    for (final caller in _callers.keys) {
       caller.completeError(error);
     }
-    _sent = null;
+    _callers.clear();
+    _wanted = _granted;
+    _sent = 0;
+    _tooMany = null;
   }
 
   /// Notes that the server's window has its first size again.
   void reset() {
-    grow(_granted + (_sent?.count ?? 0));
-    _next.callers.addAll(_sent?.callers ?? const []);
-    _granted = 0;
-    _sent = null;
+    _granted = _sent = 0;
+    _tooMany = null;
   }
-
-  void end(KalamException error) {
-    reset();
-    _sent = _next;
-    _next = _OlderRequest();
-    refused(error);
-  }
-}
-
-final class _OlderRequest {
-  int count = 0;
-  final callers = <Completer<bool>>[];
 }
