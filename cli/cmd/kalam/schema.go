@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -53,6 +54,9 @@ func generatorCommand(started *bool, generate generator, cmd *cobra.Command) *co
 		}
 		if out == "" {
 			_, err = fmt.Print(text)
+			return err
+		}
+		if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 			return err
 		}
 		return os.WriteFile(out, []byte(text), 0o644)

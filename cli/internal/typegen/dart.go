@@ -87,7 +87,8 @@ func dartLibrary(d description) string {
 	if used["Uint8List"] {
 		w.WriteString("\nimport 'dart:typed_data';\n")
 	}
-	w.WriteString("\nimport 'package:kalamdb/kalamdb.dart';\n" + body.String() + dartColumnReader)
+	w.WriteString("\nimport 'package:kalamdb/kalamdb.dart';\n" + body.String())
+	w.WriteString(dartBaseClass + dartColumnReader)
 	return w.String()
 }
 
@@ -162,8 +163,8 @@ func dartResultFields(columns []field) []dartField {
 }
 
 func writeDartClass(w *strings.Builder, class dartClass) {
-	fmt.Fprintf(w, "\n%sfinal class %s {\n  const %[2]s({\n", class.comment, class.name)
-	var initializers []string
+	fmt.Fprintf(w, "\n%sfinal class %s extends _Row {\n  const %[2]s({\n", class.comment, class.name)
+	var initializers, entries []string
 	for _, f := range class.fields {
 		required := "required "
 		if strings.HasSuffix(f.declaredType(), "?") {
@@ -176,13 +177,15 @@ func writeDartClass(w *strings.Builder, class dartClass) {
 			read = fmt.Sprintf("row.containsKey(%s) ? %s : null", column, read)
 		}
 		initializers = append(initializers, f.name+" = "+read)
+		entries = append(entries, dartString(f.name)+": "+f.name)
 	}
 	fmt.Fprintf(w, "  });\n\n  %s.fromRow(KalamRow row)\n    : %s;\n",
 		class.name, strings.Join(initializers, ",\n      "))
 	for _, f := range class.fields {
 		fmt.Fprintf(w, "\n  %s  final %s %s;\n", dartComment(f.Type, f.Comment), f.declaredType(), f.name)
 	}
-	w.WriteString("}\n")
+	fmt.Fprintf(w, "\n  @override\n  Map<String, Object?> get _fields => {%s};\n}\n",
+		strings.Join(entries, ", "))
 	for _, f := range class.fields {
 		if f.labels != nil {
 			writeDartEnum(w, class, f)
@@ -204,6 +207,33 @@ func writeDartEnum(w *strings.Builder, class dartClass, f dartField) {
 	}
 	fmt.Fprintf(w, "\n  static const values = [%s];\n}\n", strings.Join(names, ", "))
 }
+
+// dartBaseClass compares rows by value, including their bytes, embeddings and JSON.
+const dartBaseClass = `
+abstract base class _Row {
+  const _Row();
+
+  Map<String, Object?> get _fields;
+
+  @override
+  bool operator ==(Object other) =>
+      other is _Row && other.runtimeType == runtimeType && _equal(_fields, other._fields);
+
+  @override
+  int get hashCode => Object.hashAll(_fields.values.where((v) => v is! List && v is! Map));
+
+  @override
+  String toString() => '$runtimeType$_fields';
+}
+
+bool _equal(Object? a, Object? b) => switch ((a, b)) {
+  (final List<Object?> a, final List<Object?> b) =>
+    a.length == b.length && a.indexed.every((e) => _equal(e.$2, b[e.$1])),
+  (final Map<Object?, Object?> a, final Map<Object?, Object?> b) =>
+    a.length == b.length && a.keys.every((key) => b.containsKey(key) && _equal(a[key], b[key])),
+  _ => a == b,
+};
+`
 
 // dartColumnReader refuses a missing column, which a cast would silently read as NULL.
 const dartColumnReader = `

@@ -33,7 +33,7 @@ func TestDartLibrary_procedures(t *testing.T) {
 		},
 	}}})
 	for _, want := range []string{
-		"final class PRow {", "final int widened;", "final Object? mixed;", "final Object? newer;",
+		"final class PRow extends _Row {", "final int widened;", "final Object? mixed;", "final Object? newer;",
 		"final String? kind;",
 	} {
 		if !strings.Contains(got, want) {

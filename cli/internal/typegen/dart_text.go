@@ -18,11 +18,11 @@ var dartReservedMembers = strings.Fields(`
 	finally for if in is new null rethrow return super switch this throw true try var void while
 	with yield
 	hashCode noSuchMethod runtimeType toString
-	bool double dynamic fromRow int`)
+	bool double dynamic fromRow int override`)
 
 // dartReservedTypes are the types that generated code uses, and Flutter's that end in Row.
 var dartReservedTypes = strings.Fields(`
-	BigInt DateTime Duration FormatException KalamDate KalamRow List Object String Uint8List
+	BigInt DateTime Duration FormatException KalamDate KalamRow List Map Object String Uint8List
 	DataRow TableRow`)
 
 // dartScope holds the names that are taken in a library or a class.

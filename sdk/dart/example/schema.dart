@@ -5,7 +5,7 @@
 import 'package:kalamdb/kalamdb.dart';
 
 /// A row of chat.imports
-final class ImportsRow {
+final class ImportsRow extends _Row {
   const ImportsRow({
     required this.source,
     required this.groupId,
@@ -20,10 +20,13 @@ final class ImportsRow {
 
   /// TEXT
   final String groupId;
+
+  @override
+  Map<String, Object?> get _fields => {'source': source, 'groupId': groupId};
 }
 
 /// A row of chat.messages
-final class MessagesRow {
+final class MessagesRow extends _Row {
   const MessagesRow({
     required this.id,
     this.sender,
@@ -73,6 +76,9 @@ final class MessagesRow {
 
   /// JSON
   final Object? imported;
+
+  @override
+  Map<String, Object?> get _fields => {'id': id, 'sender': sender, 'sentAt': sentAt, 'text': text, 'image': image, 'thread': thread, 'edited': edited, 'assistant': assistant, 'imported': imported};
 }
 
 /// A label of [MessagesRow.assistant]. A migration can add others.
@@ -85,7 +91,7 @@ extension type const MessagesAssistant(String label) implements Object {
 }
 
 /// A row of chat.presence
-final class PresenceRow {
+final class PresenceRow extends _Row {
   const PresenceRow({
     required this.id,
     this.who,
@@ -105,10 +111,13 @@ final class PresenceRow {
 
   /// BOOLEAN
   final bool typing;
+
+  @override
+  Map<String, Object?> get _fields => {'id': id, 'who': who, 'typing': typing};
 }
 
 /// A row of chat.profiles
-final class ProfilesRow {
+final class ProfilesRow extends _Row {
   const ProfilesRow({
     required this.id,
     required this.name,
@@ -128,10 +137,13 @@ final class ProfilesRow {
 
   /// FILE
   final String? avatar;
+
+  @override
+  Map<String, Object?> get _fields => {'id': id, 'name': name, 'avatar': avatar};
 }
 
 /// A row of chat.reactions
-final class ReactionsRow {
+final class ReactionsRow extends _Row {
   const ReactionsRow({
     required this.message,
     required this.emoji,
@@ -151,10 +163,13 @@ final class ReactionsRow {
 
   /// TEXT
   final String who;
+
+  @override
+  Map<String, Object?> get _fields => {'message': message, 'emoji': emoji, 'who': who};
 }
 
 /// A row of chat.read_marks
-final class ReadMarksRow {
+final class ReadMarksRow extends _Row {
   const ReadMarksRow({
     required this.groupId,
     required this.id,
@@ -169,10 +184,13 @@ final class ReadMarksRow {
 
   /// BIGINT
   final int id;
+
+  @override
+  Map<String, Object?> get _fields => {'groupId': groupId, 'id': id};
 }
 
 /// A row of chat.receipts
-final class ReceiptsRow {
+final class ReceiptsRow extends _Row {
   const ReceiptsRow({
     required this.who,
     required this.message,
@@ -187,10 +205,13 @@ final class ReceiptsRow {
 
   /// BIGINT
   final int message;
+
+  @override
+  Map<String, Object?> get _fields => {'who': who, 'message': message};
 }
 
 /// A row of chat.user_files: Files. Their contents are at /v1/files.
-final class UserFilesRow {
+final class UserFilesRow extends _Row {
   const UserFilesRow({
     required this.id,
     this.path,
@@ -255,7 +276,34 @@ final class UserFilesRow {
 
   /// JSON
   final Object? metadata;
+
+  @override
+  Map<String, Object?> get _fields => {'id': id, 'path': path, 'name': name, 'contentType': contentType, 'size': size, 'uploaded': uploaded, 'sha256': sha256, 'storage': storage, 'createdAt': createdAt, 'updatedAt': updatedAt, 'createdBy': createdBy, 'metadata': metadata};
 }
+
+abstract base class _Row {
+  const _Row();
+
+  Map<String, Object?> get _fields;
+
+  @override
+  bool operator ==(Object other) =>
+      other is _Row && other.runtimeType == runtimeType && _equal(_fields, other._fields);
+
+  @override
+  int get hashCode => Object.hashAll(_fields.values.where((v) => v is! List && v is! Map));
+
+  @override
+  String toString() => '$runtimeType$_fields';
+}
+
+bool _equal(Object? a, Object? b) => switch ((a, b)) {
+  (final List<Object?> a, final List<Object?> b) =>
+    a.length == b.length && a.indexed.every((e) => _equal(e.$2, b[e.$1])),
+  (final Map<Object?, Object?> a, final Map<Object?, Object?> b) =>
+    a.length == b.length && a.keys.every((key) => b.containsKey(key) && _equal(a[key], b[key])),
+  _ => a == b,
+};
 
 T _column<T>(KalamRow row, String name) {
   if (!row.containsKey(name)) {

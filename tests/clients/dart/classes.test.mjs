@@ -113,6 +113,11 @@ Future<void> main() async {
   for (final row in [FilledRow.fromRow(await first('SELECT * FROM filled')), live.single]) {
     ${checks(columns, "row", (c) => [c.type, c.value])}
   }
+  final again = FilledRow.fromRow(await first('SELECT * FROM filled'));
+  same({again, live.single}.length, 1);
+  same(again == FilledRow.fromRow({...await first('SELECT * FROM filled'), 'c13': Uint8List(2)}), false);
+  same(const ListRow(id: 1), 'ListRow{id: 1}');
+  same(<Object>{const ListRow(id: 1), const ListRow(id: 2), const Log1Row(id: 1)}.length, 3);
   final seen = SeenRow.fromRow(await first('SELECT * FROM seen'));
   ${checks(columns, "seen", (c) => [nullable(c.type), c.value])}
   final echo = EchoRow.fromRow((await db.call('echo', args: {${list(parameters, (c) => `'${c.name}': ${c.value}`)}})).rows.single);
@@ -168,7 +173,7 @@ test("kalam schema dart writes classes for every type and for awkward names", as
   assert.deepEqual(Object.keys(types).sort(), known.map((row) => row.sql_name).sort());
   await server.sql(schema);
   const project = await Project.linked(t);
-  await project.kalam(server, `kalam schema dart --out lib/all.dart
+  await project.kalam(server, `rmdir lib; kalam schema dart --out lib/all.dart
     for name in app other system; do kalam schema dart --namespace $name --out lib/$name.dart; done`);
   assert.match(project.read("lib/all.dart"), /^final class AppFilledRow /m);
   assert.match(project.read("lib/app.dart"), /^\/\/ No class for 'app.broken'/m);
