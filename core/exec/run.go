@@ -53,6 +53,7 @@ type run struct {
 
 	mustVerify bool // look up inserted keys, since an attempt wrongly assumed they were new
 	localOnly  bool // the statement may not use the shards of other nodes
+	inLiveCall bool // the run evaluates an argument or a step while a live call is opened
 	// readsProfile is set if the plan reads another user's rows through the table option READERS.
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
@@ -86,8 +87,6 @@ type run struct {
 	part *predicate.Part // the part of a live query's result to compute; nil elsewhere
 	// overlay has the past rows that a resuming live query reads in place of the stored ones.
 	overlay *writeset.Set
-
-	inLiveCall bool // the run evaluates an argument or a step while a live call is opened
 
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // if not nil, replaces the rows of the query's system table

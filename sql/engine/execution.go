@@ -24,8 +24,6 @@ type execution struct {
 	text    *syntax.Text
 	plan    *plan
 	culprit *syntax.Culprit // nil for a cached query, which keeps its execution small
-	// lacksIndex is set if the plan had to do without an index, so that it is not worth caching.
-	lacksIndex bool
 
 	result result.Result
 	rows   run.Iterator // nil after the last row

@@ -173,7 +173,7 @@ func (x *execution) compileForCache(sql string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if x.compileBound(b, st, false); x.Err() != nil || x.lacksIndex || x.Used() > maxCachedPlan {
+	if x.compileBound(b, st, false); x.Err() != nil || x.LacksIndex || x.Used() > maxCachedPlan {
 		return false, x.Err()
 	}
 	x.plan.bytes = x.compiledBytes(b, x.plan) + run.MaxRedactedPlan
@@ -302,7 +302,7 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 func (x *execution) compileBound(b *expr.Builder, st *rel.Statement, analyze bool) *run.Compiler {
 	for i := range x.Sources {
 		if s := &x.Sources[i]; s.Remote() {
-			s.Table.Remote, x.lacksIndex = true, true
+			s.Table.Remote, x.LacksIndex = true, true
 		}
 	}
 	if x.Env.Part != nil {
@@ -313,7 +313,7 @@ func (x *execution) compileBound(b *expr.Builder, st *rel.Statement, analyze boo
 		use := run.IndexUse{Table: t.Number, Index: index}
 		if _, known := complete[use]; !known {
 			complete[use] = x.hasIndexes([]run.IndexUse{use})
-			x.lacksIndex = x.lacksIndex || !complete[use]
+			x.LacksIndex = x.LacksIndex || !complete[use]
 		}
 		return complete[use]
 	}

@@ -93,13 +93,13 @@ func (x *policyExecution) prepare() error {
 	}
 	usable := func(t *rel.Table, index *ddl.Index) bool {
 		complete := x.hasIndexes([]run.IndexUse{{Table: t.Number, Index: index}})
-		x.lacksIndex = x.lacksIndex || !complete
+		x.LacksIndex = x.LacksIndex || !complete
 		return complete
 	}
 	c := run.NewCompiler(b, run.Options{Options: opt.Options{Usable: usable}})
 	test := c.Test(bound.Condition)
 	x.compiled = &policyPlan{bound, x.text, x.Args, test, c.Layout, c.Indexes, 0}
-	if x.Err() == nil && !x.lacksIndex {
+	if x.Err() == nil && !x.LacksIndex {
 		x.compiled.bytes = x.compiledBytes(b, x.compiled)
 		x.engine.policies.Put("", x.policy, x.compiled)
 	}

@@ -47,6 +47,8 @@ type Frame struct {
 
 	// Paused is set while operators return from a call of Next that has used up its work.
 	Paused bool
+	// LacksIndex is set if the plan had to do without an index, so that it is not worth caching.
+	LacksIndex bool
 
 	forked            bool
 	failedConversions uint8
