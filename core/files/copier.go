@@ -63,7 +63,7 @@ func (c copier) open(ctx context.Context, id session.Identity, ns ident.Namespac
 ) {
 	found, content, err := c.files.OpenByID(ctx, id, ns, file)
 	if fault.Is(err, fault.FileNotFound) {
-		err = fault.New(fault.FileNotFound, "%s has no file with the id %q in namespace %s; check "+
+		err = fault.New(fault.FileNotFound, "no file of %s has the id %q in namespace %s; check "+
 			"the id and its owner", detail.Owner(id.Owner()), fault.Excerpt(file, maxExcerpt), ns)
 	}
 	return found, content, err
