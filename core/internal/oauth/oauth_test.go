@@ -465,7 +465,7 @@ func TestValidate(t *testing.T) {
 
 func FuzzService_OpenIDToken(f *testing.F) {
 	provider := issuertest.StartSignIn(f, "apple")
-	const secret = "the nonce"
+	const secret = "the secret nonce of the app"
 	valid, _ := provider.Native(ana, secret)
 	f.Add(valid, "")
 	f.Add("e30.e30.", secret)

@@ -35,7 +35,6 @@ func TestStatements_haveOneRow(t *testing.T) {
 		"dba; service, unless a dba defined the procedure":                   access.Makers,
 		// What the group says of the caller decides.
 		"dba, service; any user if auth.user_groups is on and no id is given": access.All,
-		"group admins, dba, service; any member can remove themselves":        access.All,
 		"group admins, dba, service":                                          access.All,
 		"group members, dba, service":                                         access.All,
 		"the user, anyone who can act for the user, or the group's admins":    access.All,
@@ -48,6 +47,7 @@ func TestStatements_haveOneRow(t *testing.T) {
 		"any user (only their own)":                                       access.All,
 
 		"any user (those addressed to them, and those of groups they are an admin of); service and dba (all)": access.All,
+		"group admins, dba, service; any member can remove themselves; only dba and service set payer":        access.All,
 		"dba, service; any user if auth.user_groups or auth.signup is on, or the group exists":                access.All,
 	}
 	tables := &system.Tables{}
