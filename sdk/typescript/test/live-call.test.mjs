@@ -133,6 +133,27 @@ test("a live call", async (t) => {
     await until(() => !/"one\b/.test(storedText()), "the rows are gone");
   });
 
+  for (const isConnected of [true, false]) {
+    await t.test(`does not store revoked rows once the page has lost them ${isConnected ? "by a change" : "by a new snapshot"}`, async (t) => {
+      const { id, sql, device, open, start } = await setUp(t);
+      (await start()).db.close();
+      // The device's content when the app is ended, which is before any timer can run.
+      const ended = Promise.withResolvers();
+      const shown = Promise.withResolvers();
+      device.client().live(sql, (rows, { stored }) => {
+        if (rows.length === 0) setImmediate(() => ended.resolve(new Map(device.items)));
+        else if (!stored) shown.resolve();
+      }, { params: [id] });
+      await shown.promise;
+      device.setOnline(isConnected);
+      await agent.query("UPDATE conversations SET customer = NULL WHERE id = ?", [id]);
+      device.setOnline(true);
+      const next = Object.assign(new Device(t, server), { items: await ended.promise, online: false });
+      const view = open(next.client());
+      assert.deepEqual(await until(() => view.rows, "the stored result"), []);
+    });
+  }
+
   await t.test("stays apart from the user's own table of the same name", async (t) => {
     const { id, device, open, start } = await setUp(t);
     const { db, view } = await start();

@@ -62,6 +62,11 @@ function refusesCall(error: KalamError): boolean {
   return !error.retryable && !/^(CANCELLED|INTERNAL)$/.test(error.code) && !foreignErrors.has(error);
 }
 
+function containsAll(rows: Row[], wanted: Row[]): boolean {
+  const present = new Set(rows);
+  return wanted.every((row) => present.has(row));
+}
+
 export function notSignedIn(): KalamError {
   return new KalamError("AUTH_REQUIRED", "the query starts when someone signs in");
 }
@@ -483,6 +488,8 @@ export class LocalLive extends Live {
   private compute(base: Row[], state: LiveState): void {
     const overlay = this.absorb(base);
     const { optimistic = true } = this.given;
+    // A call's rows may have been revoked, and must not be back if the app is ended before a delayed save.
+    if (this.procedure !== undefined && this.shown && !containsAll(base, this.shown)) this.save();
     if (this.unsaved) this.after("save", this.savedCursor === undefined ? 0 : 250 + base.length / 5, () => this.save());
     if (overlay && optimistic && this.timers.has("hold") && overlay.options.tables.awaitsKey(overlay.options.table)) return;
     this.cancel("hold");
