@@ -95,7 +95,7 @@ export class Consumer<T> {
   async run(requestTimeoutMs: number): Promise<void> {
     const concurrency = this.options?.concurrency ?? 1;
     const problem = !/^([a-z]\w*\.)?[a-z]\w*$/i.test(this.topic)
-      ? `"${this.topic}" is not a valid topic name; use a name such as app.orders`
+      ? `"${this.topic}" is not a valid topic name; use one such as app.orders`
       : !this.options?.group || typeof this.handler !== "function" ? "consume needs a handler and a group"
       : !(Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= 1000)
         ? "concurrency must be an integer from 1 to 1000"

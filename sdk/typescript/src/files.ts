@@ -120,7 +120,7 @@ export class Files {
     const headers: Record<string, string> = { ...this.ownerHeaders, Accept: "*/*" };
     if (range) {
       if (range.end !== undefined && range.end <= range.start) {
-        throw new KalamError("INVALID_PARAMETER", "the end of a range must be greater than its start");
+        throw new KalamError("INVALID_PARAMETER", "a range must end after its start");
       }
       const last = range.end === undefined ? "" : range.end - 1;
       headers["Range"] = `bytes=${range.start}-${last}`;
@@ -241,7 +241,7 @@ export class Files {
     const parts = path.split("/");
     if (parts.some((p) => ["", ".", ".."].includes(p))) {
       throw new KalamError("INVALID_PARAMETER",
-        `"${path}" is not a valid file path; use a path such as folder/name.txt`);
+        `"${path}" is not a valid file path; use one such as folder/name.txt`);
     }
     return `/v1/files/${[this.named(), ...parts].map(encodeURIComponent).join("/")}`;
   }

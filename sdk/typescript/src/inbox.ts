@@ -66,8 +66,8 @@ export class Inbox<T = Row> {
     private readonly onChange: OnConversations<T>,
     private readonly options: InboxOptions,
   ) {
-    if (typeof table !== "string") throw missing('the name of the messages table, such as "chat.messages"');
-    if (typeof onChange !== "function") throw missing("a function as its second argument, to receive the conversations");
+    if (typeof table !== "string") throw missing('the messages table, such as "chat.messages"');
+    if (typeof onChange !== "function") throw missing("a function as its second argument");
     if (typeof options?.marks !== "string") {
       throw missing('the option "marks", the table of read marks, as in { marks: "chat.read_marks" }');
     }

@@ -38,10 +38,10 @@ export function procedures<P extends Record<keyof P, { args: unknown; row: unkno
 export function callOf(procedure: string, args: Arguments): string {
   if (!/^([a-z]\w*\.)?[a-z]\w*$/i.test(procedure)) {
     throw new KalamError("INVALID_PARAMETER",
-      `"${procedure}" is not a valid procedure name; use a name such as app.buy`);
+      `"${procedure}" is not a valid procedure name; use one such as app.buy`);
   }
   if (typeof args !== "object") {
-    throw new KalamError("INVALID_PARAMETER", "the arguments of a procedure must be an array or an object");
+    throw new KalamError("INVALID_PARAMETER", "the arguments must be an array or an object");
   }
   return `CALL ${procedure}${Array.isArray(args) ? `(${args.map(() => "?").join(", ")})` : " USING (?)"}`;
 }

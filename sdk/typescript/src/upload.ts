@@ -95,7 +95,7 @@ export class Upload {
       },
     }, "Location");
     if (!this.at.startsWith("/v1/uploads/")) {
-      throw new KalamError("INTERNAL", `the server returned an invalid upload URL: ${this.at}`);
+      throw new KalamError("INTERNAL", `the upload URL is not valid: ${this.at}`);
     }
     this.keep(key, this.at);
     return 0;
