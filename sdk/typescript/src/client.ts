@@ -387,7 +387,11 @@ export class Client {
 
   /** Gives a guest an address and a password. The id and the rows stay, and live queries resume. */
   upgrade(email: string, password: string): Promise<SignupResult> {
-    return this.connection.suspendDuring(() => this.auth.start("upgrade", { email, password }, false));
+    return this.connection.suspendDuring(() => this.auth.start("upgrade", { email, password }, false)).catch((e: KalamError) => {
+      // An upgrade ends the guest's login, so signInAsGuest would then create a new guest.
+      if (e.retryable) e.message += "; if the login has ended, log in with the new password";
+      throw e;
+    });
   }
 
   /** Asks for a mail with a sign-in code, on a server with `auth.email_codes`. */

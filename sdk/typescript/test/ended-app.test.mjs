@@ -15,6 +15,16 @@ function breakStorages(phone, failing) {
   phone.storeIsWritable = !failing.includes("store");
 }
 
+/** Makes the keychain's writes slower than the client's own steps. One that is in progress is lost if the app is ended. */
+function slowKeychain(phone) {
+  const { setItem } = phone.keychain;
+  phone.keychain.setItem = async (key, value) => {
+    const { kill } = phone;
+    await new Promise(setImmediate);
+    if (kill === phone.kill) await setItem(key, value);
+  };
+}
+
 test("the start after an app was ended", async (t) => {
   const server = await appServer(t, "CREATE TABLE app.m (id INT PRIMARY KEY)", { KALAMDB_AUTH_GUESTS: "true", KALAMDB_AUTH_SIGNUP: "true", KALAMDB_AUTH_SIGNUP_RATE: "100000" });
   t.mock.method(console, "warn", () => undefined);
@@ -45,7 +55,7 @@ test("the start after an app was ended", async (t) => {
       await t.test(`with unwritable storages: ${failing.join(" and ") || "none"}`, async (t) => {
         for (let steps = 0, returned = false; !returned; steps++) {
           const phone = await guestPhone(t);
-          const seen = { users: [], resolved: false, error: undefined, nothingIsWritable: failing.length === 2 };
+          const seen = { users: [], resolved: false, error: undefined, nothingIsWritable: failing.length === 2, failing };
           let [stepsLeft, endedAt] = [steps, undefined];
           phone.db.onAuth((user) => endedAt ?? seen.users.push(user?.id));
           breakStorages(phone, failing);
@@ -81,10 +91,11 @@ test("the start after an app was ended", async (t) => {
     await assert.rejects(phone.db.me());
   };
 
-  await atEachStep("during a logout", (phone) => phone.db.logout(), async (phone, { firstUser, resolved, error, nothingIsWritable }) => {
+  await atEachStep("during a logout", (phone) => phone.db.logout(), async (phone, { firstUser, resolved, error, nothingIsWritable, failing }) => {
+    if (failing.includes("keychain")) assert.equal(resolved, false);
     if (nothingIsWritable) {
       assert.deepEqual([resolved, firstUser, hasWrite(phone)], [false, phone.guest, true]);
-      if (error) assert.match(error.message, /still signed in after a restart/);
+      if (error) assert.match(error.message, /may still be signed in after a restart/);
     } else if (firstUser && !resolved && !error) await assertUnchanged(phone, firstUser);
     else {
       assert.equal(firstUser, undefined);
@@ -92,12 +103,12 @@ test("the start after an app was ended", async (t) => {
     }
   });
 
-  const checkChangeOfUser = async (phone, { firstUser, users, resolved, error, nothingIsWritable }) => {
-    assert.equal(error?.code, nothingIsWritable && (error || resolved) ? unavailable.code : undefined);
+  const checkChangeOfUser = async (phone, { firstUser, users, resolved, error, failing }) => {
+    const isRefused = failing.includes("keychain");
+    assert.equal(error?.code, isRefused && (error || resolved) ? unavailable.code : undefined);
     if (resolved || users.includes("ben")) assert.notEqual(firstUser, phone.guest);
-    if (nothingIsWritable) assert.deepEqual([firstUser, users], [phone.guest, [phone.guest]]);
-    if (firstUser) assert.equal((await phone.db.me()).id, firstUser);
-    else await until(() => phone.keychain.items.size === 0, "an empty keychain");
+    if (isRefused) assert.deepEqual([firstUser, users], [phone.guest, [phone.guest]]);
+    assert.equal((await phone.db.me()).id, firstUser);
     assertKept(phone);
   };
   await atEachStep("during a change of user", (phone) => {
@@ -138,13 +149,53 @@ test("the start after an app was ended", async (t) => {
   await atEachStep("during a deletion that never arrives", deleteAccount(lost), checkDeletion);
   await atEachStep("during a deletion that is refused", deleteAccount(() => Response.json(refusal, { status: 403 })), checkDeletion);
 
+  /** Starts a sign-in as ben, and lets it get as far as it can. It needs no network, since the device answers its requests. */
+  const startSignIn = async (phone) => {
+    const { device, device: { fetch: send } } = phone;
+    const answered = Promise.withResolvers();
+    device.fetch = (url, init) => {
+      // A server that has not run the erasure yet still renews the login.
+      if (url.endsWith("/refresh")) return Promise.resolve(Response.json(wireLogin(phone)));
+      if (!url.endsWith("/login")) return send(url, init);
+      answered.resolve();
+      return Promise.resolve(Response.json(bensLogin));
+    };
+    const result = phone.db.login("ben", secret);
+    await answered.promise;
+    for (let i = 0; i < 10; i++) await new Promise(setImmediate);
+    return { result };
+  };
+  const wireLogin = ({ keychain }) => {
+    const { accessToken, expiresAt, refreshExpiresAt, user } = JSON.parse(keychain.items.get(`kalamdb-login ${server.url}`));
+    return { access_token: accessToken, expires_at: expiresAt, refresh_expires_at: refreshExpiresAt, user };
+  };
+
+  await t.test("is signed out if a logout follows a sign-in that waits for a deletion", async (t) => {
+    const phone = await guestPhone(t);
+    const [sent, response] = [Promise.withResolvers(), Promise.withResolvers()];
+    const deletion = assert.rejects(deleteAccount(() => {
+      sent.resolve();
+      return response.promise;
+    })(phone));
+    await sent.promise;
+    const signIn = assert.rejects((await startSignIn(phone)).result, { code: "AUTH_REQUIRED" });
+    await phone.db.logout();
+    response.resolve(Response.json(refusal, { status: 403 }));
+    await Promise.all([deletion, signIn]);
+    assert.equal(await phone.restart(), undefined);
+  });
+
   for (const user of ["guest", "member"]) {
-    /** Returns a phone whose user has an unsent write, and has got no response to the deletion of their account. */
-    const afterDeletion = async (t, respond) => {
+    const phoneWithUser = async (t) => {
       const phone = phoneOf(t, server);
       const signedIn = user === "guest" ? phone.db.signInAsGuest() : phone.db.signup(`user-${crypto.randomUUID()}`, secret);
       phone.guest = (await signedIn).id;
       await queueWrite(phone);
+      return phone;
+    };
+    /** Returns a phone whose user has an unsent write, and has got no response to the deletion of their account. */
+    const afterDeletion = async (t, respond) => {
+      const phone = await phoneWithUser(t);
       await assert.rejects(deleteAccount(respond)(phone), { code: "UNREACHABLE" });
       answerAsBen(phone);
       return phone;
@@ -155,6 +206,21 @@ test("the start after an app was ended", async (t) => {
       assert.equal((await phone.db.login("ben", secret)).id, "ben");
       assert.equal(await phone.restart(), "ben");
       await until(() => !hasWrite(phone) && phone.cleared.includes(phone.guest), "no unsent write");
+    });
+
+    await t.test(`has nothing of an erased ${user} if another user signs in during the request`, async (t) => {
+      const phone = await phoneWithUser(t);
+      const [erased, response] = [Promise.withResolvers(), Promise.withResolvers()];
+      const deletion = deleteAccount((send) => send().finally(() => {
+        erased.resolve();
+        return response.promise;
+      }))(phone);
+      await erased.promise;
+      const signIn = await startSignIn(phone);
+      response.resolve();
+      await deletion;
+      assert.deepEqual([(await signIn.result).id, hasWrite(phone), phone.cleared], ["ben", false, [phone.guest]]);
+      assert.equal(await phone.restart(), "ben");
     });
 
     await t.test(`has the writes of a ${user} whose deletion never arrived, after another user has signed in`, async (t) => {
@@ -206,12 +272,25 @@ test("the start after an app was ended", async (t) => {
     assert.deepEqual([phone.user, phone.cleared], ["ben", [phone.guest]]);
   });
 
-  await t.test("signs a replaced user out once the store can be read", async (t) => {
-    const phone = await missedAtStart(t, ({ db }) => db.login("ben", secret));
-    phone.recover();
-    await until(() => phone.user === undefined && phone.keychain.items.size === 0, "no login");
-    assert.equal(await phone.restart(), undefined);
-    assertKept(phone);
+  for (const [name, change] of Object.entries({ "a logout": (db) => db.logout(), "a change of user": (db) => db.login("ben", secret) })) {
+    await t.test(`does not undo ${name} if the store can't be read`, async (t) => {
+      const phone = await guestPhone(t);
+      answerAsBen(phone);
+      breakStorages(phone, ["keychain"]);
+      await assert.rejects(change(phone.db), unavailable);
+      breakStorages(phone, []);
+      const user = await change(phone.db);
+      phone.storeIsReadable = false;
+      assert.equal(await phone.restart(), user?.id);
+    });
+  }
+
+  await t.test("has the login of the first user right after their sign-in", async (t) => {
+    const phone = phoneOf(t, server);
+    answerAsBen(phone);
+    slowKeychain(phone);
+    await phone.db.login("ben", secret);
+    assert.equal(await phone.restart(), "ben");
   });
 
   for (const [name, signIn] of Object.entries({
@@ -228,19 +307,14 @@ test("the start after an app was ended", async (t) => {
       const phone = phoneOf(t, server);
       await phone.db.login("ana", secret);
       answerAsBen(phone);
-      breakStorages(phone, ["keychain", "store"]);
+      breakStorages(phone, ["keychain"]);
       await assert.rejects(signIn(phone.db), unavailable);
       assert.equal((await phone.db.me()).id, "ana");
 
-      breakStorages(phone, ["keychain"]);
-      const { setItem } = phone.device.storage;
-      phone.device.storage.setItem = async (key, value) => {
-        const { kill } = phone;
-        await new Promise(setImmediate); // slower than the client's own steps
-        if (kill === phone.kill) await setItem(key, value);
-      };
+      breakStorages(phone, []);
+      slowKeychain(phone);
       await signIn(phone.db);
-      assert.equal(await phone.restart(), undefined);
+      assert.equal(await phone.restart(), "ben");
     });
   }
 
@@ -255,25 +329,23 @@ test("the start after an app was ended", async (t) => {
     await assertUnchanged(phone, await phone.restart());
   });
 
-  await t.test("is not the previous user if their login has ended but is still saved", async (t) => {
+  await t.test("has no new user while a login that has ended is still saved", async (t) => {
     const phone = await guestPhone(t);
     await createClient({ url: server.url, auth: { tokens: JSON.parse(phone.keychain.text()) } }).logout();
     breakStorages(phone, ["keychain"]);
     await assert.rejects(phone.db.me(), { code: "INVALID_CREDENTIALS" });
-    await phone.db.login("ana", secret);
-    assert.equal(await phone.restart(), undefined);
+    await assert.rejects(phone.db.login("ana", secret), unavailable);
+    await assert.rejects(phone.db.me());
   });
 
   await t.test("does not use the login from before a logout if the user's next one was not saved", async (t) => {
     const phone = phoneOf(t, server);
     await phone.db.login("ana", secret);
     breakStorages(phone, ["keychain"]);
-    await phone.db.logout();
-    await phone.db.login("ana", secret);
-    await queueWrite(phone);
+    await assert.rejects(phone.db.logout(), unavailable);
+    await assert.rejects(phone.db.login("ana", secret), unavailable);
     assert.equal(await phone.restart(), undefined);
-    await until(() => phone.keychain.items.size === 0, "an empty keychain");
-    assert.ok(hasWrite(phone));
+    await isEmpty(phone);
   });
 
   await t.test("ignores an outdated record of a logout in the keychain", async (t) => {
@@ -282,12 +354,13 @@ test("the start after an app was ended", async (t) => {
     await queueWrite(phone);
     breakStorages(phone, ["store"]);
     await assert.rejects(phone.db.logout(), unavailable);
-    breakStorages(phone, ["keychain"]);
+    breakStorages(phone, []);
+    phone.keychain.fails = (operation, key) => cantWrite(operation) && key.includes("logout-record");
     await phone.db.login("ana", secret);
     await queueWrite(phone);
     assert.match(phone.keychain.text(), /"deleting":\[\{/);
-    assert.equal(await phone.restart(), undefined);
-    await until(() => phone.keychain.items.size === 0, "an empty keychain");
+    assert.equal(await phone.restart(), "ana");
+    await until(() => phone.keychain.items.size === 1, "only the login is saved");
     assert.deepEqual([hasWrite(phone), phone.cleared], [true, ["ana"]]);
   });
 

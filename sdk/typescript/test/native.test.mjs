@@ -143,7 +143,7 @@ test("an app", async (t) => {
         device.intercept = () => Promise.reject(new TypeError("offline"));
         const write = isOffline && db.mutate("INSERT INTO m VALUES (7)");
         await write.stored;
-        network.loses = /\/(exchange|upgrade|confirm)$/;
+        network.loses = /\/(exchange|upgrade|confirm|login)$/;
         await assert.rejects(signIn(db, id), { code: "UNREACHABLE" });
         network.loses = undefined;
         if (isOffline) await assert.rejects(db.auth.refresh(), { code: "INVALID_CREDENTIALS" }); // as in the background

@@ -111,7 +111,7 @@ test("a storage that fails", async (t) => {
     storage.fails = () => true;
     await db.refresh();
     await db.login("ana", secret);
-    await assert.rejects(db.login("ben", secret), unavailable); // there is no store to record the change of user in
+    await assert.rejects(db.login("ben", secret), unavailable);
     storage.fails = () => false;
     await until(() => storage.text() === JSON.stringify(tokens), "a timer has saved the tokens");
     storage.fails = () => true;
@@ -214,17 +214,24 @@ test("a phone whose app is ended", async (t) => {
     assert.deepEqual([second.id, await phone.restart()], [id, id]);
   });
 
-  await t.test("is not the previous user again if the next one's login was not saved", async (t) => {
+  await t.test("keeps its user while the next one's login can't be saved", async (t) => {
     const phone = phoneOf(t, server);
     await phone.db.login("ana", secret);
     await queueWrite(phone);
     phone.keychain.fails = cantWrite;
+    await assert.rejects(phone.db.login("ben", secret), unavailable);
+    assert.deepEqual([(await phone.db.me()).id, await phone.restart()], ["ana", "ana"]);
     await phone.db.login("ben", secret);
-    await phone.db.me();
-    assert.equal(await phone.restart(), undefined);
-    await until(() => phone.keychain.items.size === 0, "an empty keychain");
-    assert.deepEqual([hasWrite(phone), phone.cleared], [true, []]);
+    assert.deepEqual([await phone.restart(), hasWrite(phone), phone.cleared], ["ben", true, []]);
+  });
+
+  await t.test("signs in its first user although the keychain can't be written, and saves the login later", async (t) => {
+    const phone = phoneOf(t, server);
+    phone.keychain.fails = cantWrite;
     await phone.db.login("ana", secret);
+    phone.keychain.fails = () => false;
+    phone.db.wake();
+    await until(() => phone.keychain.items.size === 1, "the login is saved");
     assert.equal(await phone.restart(), "ana");
   });
 
@@ -330,6 +337,42 @@ test("a phone whose app is ended", async (t) => {
     await assert.rejects(phone.db.deleteAccount(), { code: "PERMISSION_DENIED" });
     await until(() => ![...phone.device.items.values()].join().includes("erasing"), "no record of the deletion");
     assert.deepEqual([await phone.restart(), hasWrite(phone), phone.cleared], ["ben", true, []]);
+  });
+});
+
+test("a guest's upgrade without a response", async (t) => {
+  const { server, start } = await setUp(t);
+  const advice = { code: "UNREACHABLE", message: /log in with the new password/ };
+  const losing = (routes) => async (url, init) => {
+    const response = await fetch(url, init);
+    if (routes.test(url)) throw new TypeError("the response was lost");
+    return response;
+  };
+
+  await t.test("is completed by the offline client", async () => {
+    const db = start(storageOf(), { fetch: losing(/upgrade$/) });
+    const { id } = await db.signInAsGuest();
+    assert.equal((await db.upgrade("cleo@example.com", secret)).id, id);
+    await db.refresh();
+    const user = await db.signInAsGuest();
+    assert.deepEqual([user.id, Boolean(user.guest)], [id, false]);
+  });
+
+  await t.test("leaves the guest signed in if the request has not arrived", async () => {
+    const db = start(storageOf(), { fetch: (url, init) => (url.endsWith("upgrade") ? Promise.reject(new TypeError("offline")) : fetch(url, init)) });
+    const { id } = await db.signInAsGuest();
+    await assert.rejects(db.upgrade("dana@example.com", secret), advice);
+    assert.equal((await db.me()).id, id);
+  });
+
+  await t.test("tells the user how to get the account back", async (t) => {
+    const plain = createClient({ url: server.url, fetch: losing(/upgrade$/) });
+    t.after(() => plain.close());
+    for (const db of [plain, start(storageOf(), { fetch: losing(/(upgrade|login)$/), maxAttempts: 1 })]) {
+      const { id } = await db.signInAsGuest();
+      await assert.rejects(db.upgrade(`${id}@example.com`, secret), advice);
+      assert.equal((await start(false).login(`${id}@example.com`, secret)).id, id);
+    }
   });
 });
 

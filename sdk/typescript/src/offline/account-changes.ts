@@ -49,8 +49,9 @@ export function storeName(settings: Settings, account: Account): string {
  * and the server told: after either of those, an unrecorded logout would look like a login that has
  * expired, whose unsent writes are kept. A phone reads the record before it uses a saved login.
  *
- * A sign-in takes effect only once the next start can't use the login that it replaces. Waiting after the
- * switch would be too late: the app would already show the new user, and a failure could not be undone.
+ * The record only helps to finish a logout, since the next start may be unable to read it. So a logout succeeds,
+ * and a sign-in takes effect, only once the login's own storage no longer has the previous login. Waiting after
+ * the switch would be too late: the app would already show the new user, and a failure could not be undone.
  */
 export class AccountChanges {
   readonly savedLogin: SavedLogin | undefined;
@@ -65,8 +66,10 @@ export class AccountChanges {
   /** Sign-ins and logouts are numbered as in Login, so that a sign-in that will be refused is not saved. */
   private lastStarted = 0;
   private lastApplied = 0;
-  /** How many calls of deleteAccount are running. */
-  private erasures = 0;
+  /** Resolves when the last sign-in or erasure has had its turn. */
+  private lastTurn: Promise<unknown> = Promise.resolve();
+  /** Whether deleteAccount is waiting for the server. */
+  private isErasing = false;
   /** The logout that has followed an erasure whose response was lost. */
   private erased: Promise<void> | undefined;
 
@@ -74,6 +77,9 @@ export class AccountChanges {
     const { settings, login, signal, storage } = host;
     const isDurable = storage && host.savesLogouts;
     const record = this.record = new LogoutRecord(isDurable ? host.openDeviceStore() : undefined, host.evictionSteps, signal, settings.lifecycle);
+    // Every sign-in ends with the function from `expect`, and its callers accept a promise.
+    const expect = login.expect.bind(login);
+    login.expect = (first) => this.savingFirst(() => expect(first));
     if (!storage) return;
     const evicting = withEviction(storage, host.evictionSteps);
     const saved = this.savedLogin = new SavedLogin(evicting, settings, login, {
@@ -85,13 +91,10 @@ export class AccountChanges {
     const { onTokens } = settings;
     settings.onTokens = (tokens) => {
       // Tokens that the server has just issued show that an earlier request has not erased the account.
-      if (tokens && !tokens.refreshId && this.erasures === 0) record.change(() => ({ erasing: undefined }));
+      if (tokens && !tokens.refreshId && !this.isErasing) record.change(() => ({ erasing: undefined }));
       saved.save(tokens);
       return onTokens?.(tokens);
     };
-    // Every sign-in ends with the function from `expect`, and its callers accept a promise.
-    const expect = login.expect.bind(login);
-    login.expect = (first) => this.savingFirst(saved, expect(first));
     if (!record.loading) return;
     Promise.all([login.loading, record.loading]).then(() => {
       this.resume(record.state);
@@ -109,8 +112,7 @@ export class AccountChanges {
   /** Logs out if the server has erased the account, as it was asked to. Release 0.5 gives no reason, so the data then stays. */
   noteLoginEnd(error: KalamError): void {
     if (!this.current || this.record.state.erasing !== this.current || error.reason !== "account_deleted") return;
-    // The login has already ended, and a logout would cancel a sign-in that has started.
-    this.erased = this.lastStarted > this.lastApplied ? this.forgetUser() : this.logout();
+    this.erased = this.endLogin(this.forgetUser());
     this.erased.catch((thrown) => warn(asError(thrown).message));
   }
 
@@ -125,16 +127,18 @@ export class AccountChanges {
     return response.user;
   }
 
-  /** Calls `request`. If an earlier call has already upgraded the guest, it logs in with the new password. */
+  /** Calls `request`. If its response is lost, or an earlier call has already upgraded the guest, it logs in with the new password. */
   async upgrade(account: Account | undefined, email: string, password: string, request: () => Promise<SignupResult>): Promise<SignupResult> {
     const accept = this.host.login.expect();
     try {
       return await request();
-    } catch (error) {
-      if (!account || (error as KalamError).code !== "INVALID_CREDENTIALS") throw error;
+    } catch (thrown) {
+      const error = asError(thrown);
+      if (!account || !(error.retryable || error.code === "INVALID_CREDENTIALS")) throw thrown;
       // An upgrade ends the guest's login. Another account would leave the unsent writes behind.
-      const login = await this.host.login.send<WireTokens>("login", { user: email, password });
-      if (login.user.id !== account.id || login.user.created_at !== account.created_at) throw error;
+      const login = await this.host.login.send<WireTokens>("login", { user: email, password }, { repeatable: true, brief: true })
+        .catch((failure: unknown) => Promise.reject(error.retryable ? error : asError(failure)));
+      if (login.user.id !== account.id || login.user.created_at !== account.created_at) throw thrown;
       return accept(login);
     }
   }
@@ -142,6 +146,7 @@ export class AccountChanges {
   async logout(): Promise<void> {
     const { login } = this.host;
     if (login.loading) await login.loginRead(); // the saved login is the one to end
+    this.lastApplied = ++this.lastStarted;
     return this.endLogin(this.forgetUser());
   }
 
@@ -156,12 +161,11 @@ export class AccountChanges {
     return this.deleteData(deletion, session.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed")));
   }
 
-  /** Ends the login on the device and on the server. It also waits for `wiped`, the deletion of the user's data. */
+  /** Ends the login on the device and on the server, but cancels no sign-in. It also waits for `wiped`, the deletion of the user's data. */
   private async endLogin(wiped?: Promise<void>): Promise<void> {
     const { host, record, savedLogin, pendingLogouts } = this;
     const { login } = host;
     const { tokens } = login;
-    this.lastApplied = ++this.lastStarted;
     const saveToken = (): Promise<void> | undefined => tokens && pendingLogouts?.add(tokens);
     // A page may be left right after the call, so only a phone waits.
     const recorded = this.recorded = savedLogin?.isOnPhone ? record.confirm().then(saveToken) : Promise.resolve(void saveToken());
@@ -171,61 +175,78 @@ export class AccountChanges {
       told = recorded.then(() => pendingLogouts.end(tokens));
     }
     const ended = host.endLogin();
-    const removed = recorded.then(() => savedLogin?.confirmRemoval()).catch(async (thrown: unknown) => {
-      if (!savedLogin?.isOnPhone || !await record.saved) throw thrown; // otherwise the next start honours the record
-    });
+    const removed = recorded.then(() => savedLogin?.confirmRemoval());
     const results = await Promise.allSettled([removed, wiped, ended, told]);
     for (const result of results) if (result.status === "rejected") throw asError(result.reason);
   }
 
-  /** Calls `request`, which erases the account and logs out. Nothing is deleted on the device until the account is gone. */
-  async deleteAccount(request: () => Promise<void>): Promise<void> {
+  /** Calls `request`, which erases the account, and logs out. Nothing is deleted on the device until the account is gone. */
+  async deleteAccount(request: (epoch: number) => Promise<unknown>): Promise<void> {
     const { record, host: { login } } = this;
     const { epoch } = login;
     if (login.loading) await login.loginRead();
     if (record.loading) await record.loading;
-    this.erased = undefined;
-    this.erasures++;
-    try {
-      record.change(() => ({ erasing: this.current }));
-      if (!await record.confirm() && record.hasStore && this.savedLogin?.isOnPhone) {
-        throw new KalamError("STORAGE_UNAVAILABLE",
-          "the account was not deleted, because this device can't be written; unlock it or free some space, and try again");
-      }
+    let loggedOut: Promise<void> | undefined; // awaited after the turn, since onLogout may wait for a sign-in
+    await this.inTurn(async () => {
       if (epoch !== login.epoch) throw new LoginChanged();
-      await request();
-    } catch (thrown) {
-      const erased = this.erased as Promise<void> | undefined;
-      if (erased) return await erased;
-      if (!mayHaveRun(asError(thrown))) record.change(() => ({ erasing: undefined }));
-      throw thrown;
-    } finally {
-      this.erasures--;
-    }
+      this.erased = undefined;
+      this.isErasing = true;
+      try {
+        record.change(() => ({ erasing: this.current }));
+        if (!await record.confirm() && record.hasStore && this.savedLogin?.isOnPhone) {
+          throw new KalamError("STORAGE_UNAVAILABLE",
+            "the account was not deleted, because this device can't be written; unlock it or free some space, and try again");
+        }
+        await request(epoch);
+        if (epoch === login.epoch) loggedOut = this.endLogin(this.forgetUser());
+      } catch (thrown) {
+        loggedOut = this.erased as Promise<void> | undefined;
+        if (loggedOut) return;
+        if (!mayHaveRun(asError(thrown))) record.change(() => ({ erasing: undefined }));
+        throw thrown;
+      } finally {
+        this.isErasing = false;
+      }
+    });
+    return loggedOut;
   }
 
-  /** Returns a function like `accept` that first makes the change of the user durable, and rejects if it can't. */
-  private savingFirst(saved: SavedLogin, accept: Accept): Accept {
+  /** Runs sign-ins and erasures one at a time, so that an account is still the current one when it is found erased. */
+  private inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.lastTurn.then(change);
+    this.lastTurn = result.catch(() => undefined); // the caller reports it
+    return result;
+  }
+
+  /**
+   * Returns a function like that of `expect`, which first saves the login. If it can't, it rejects when
+   * the next start could find another login, or the user is a phone's guest, who has no other credential.
+   */
+  private savingFirst(expect: () => Accept): Accept {
+    const { savedLogin: saved, host: { settings, login } } = this;
     const number = ++this.lastStarted;
+    const overtaken = expect();
     const isWanted = (): boolean => number > this.lastApplied;
-    return async (response) => {
+    return (response) => this.inTurn(async () => {
       const signIn = (): ReturnType<Accept> => {
-        const result = accept(response);
+        // Login would take the logout after an erasure for a later call, so a sign-in that is wanted gets a new number.
+        const result = (isWanted() ? expect() : overtaken)(response);
         this.lastApplied = Math.max(number, this.lastApplied);
         return result;
       };
-      if (this.record.state.erasing && this.host.login.tokens && isWanted()) await this.checkErasure();
-      const isGuest = saved.isOnPhone && response.user?.guest; // a guest has no other credential, so theirs must be saved
-      if (!isWanted() || !response.access_token || (!isGuest && this.replacedBy(response.user).length === 0)) return signIn();
-      const parser = new Login({ ...this.host.settings, onTokens: undefined }, undefined);
+      if (this.record.state.erasing && login.tokens && isWanted()) await this.checkErasure();
+      if (!saved || !isWanted() || !response.access_token) return signIn();
+      const ownLogin = login.tokens && storeName(settings, response.user); // one that has ended counts as another
+      const mustBeSaved = (saved.isOnPhone && response.user?.guest) || saved.possibleUsers.some((user) => storeName(settings, user) !== ownLogin);
+      const parser = new Login({ ...settings, onTokens: undefined }, undefined);
       void parser.expect()(response);
       try {
         return await saved.saveFirst(parser.tokens!, isWanted, signIn);
       } catch (thrown) {
-        if (isGuest || !saved.isOnPhone || !isWanted()) throw thrown;
-        return this.recordFirst(response.user, asError(thrown), signIn);
+        if (mustBeSaved) throw thrown;
+        return signIn();
       }
-    };
+    });
   }
 
   /** Only the account's own token can tell whether it was erased, so this must succeed before a sign-in replaces that. */
@@ -233,32 +254,6 @@ export class AccountChanges {
     await this.host.login.refresh().catch((thrown: unknown) => {
       if (!isRefusal(thrown)) throw thrown; // noteLoginEnd has seen a refusal
     });
-  }
-
-  /** Calls `signIn` once the record has the logins that it replaces. Throws `failure` if that can't be saved. */
-  private async recordFirst(user: User, failure: KalamError, signIn: () => ReturnType<Accept>): Promise<SignupResult> {
-    const { record } = this;
-    const unrecorded = (): string[] => this.replacedBy(user).filter((name) => !record.state.signedOut.includes(name));
-    const added: string[] = [];
-    try {
-      do {
-        added.push(...unrecorded());
-        record.change(({ signedOut }) => ({ signedOut: [...signedOut, ...unrecorded()] }));
-        if (!await record.confirm()) throw failure;
-      } while (unrecorded().length > 0); // a login was saved meanwhile
-      return await signIn();
-    } catch (thrown) {
-      const staying = this.host.login.tokens && added.find((name) => name === this.current);
-      record.change(({ signedOut }) => ({ signedOut: signedOut.filter((name) => name !== staying) }));
-      throw thrown;
-    }
-  }
-
-  /** Returns the accounts whose saved login must not be used once `user` has signed in. Their own counts if it has ended. */
-  private replacedBy(user: User): string[] {
-    const { settings, login } = this.host;
-    const valid = login.tokens && storeName(settings, user);
-    return this.savedLogin!.possibleUsers.map((other) => storeName(settings, other)).filter((name) => name !== valid);
   }
 
   private async confirmRecorded(): Promise<void> {
@@ -301,7 +296,7 @@ export class AccountChanges {
     if (!usesSavedLogin || !missed.signedOut.includes(current)) return;
     if (others.length < missed.deleting.length) return this.logout();
     record.change(({ signedOut }) => ({ signedOut: [...signedOut, current] }));
-    return this.endLogin(); // another user has replaced them, so their unsent writes stay
+    return this.endLogin(); // their data was already deleted, so any unsent writes are newer, and stay
   }
 
   /** Lets the application delete its own files, and removes the deletion from the record if all has succeeded. */

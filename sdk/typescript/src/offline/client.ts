@@ -410,8 +410,8 @@ export class OfflineClient extends Client {
   }
 
   /**
-   * Logs out in all tabs, and deletes the user's store with any unsent writes. It rejects if the device can't
-   * record that, or the server can't be reached. On a phone, the client tells the server when the network
+   * Logs out in all tabs, and deletes the user's store with any unsent writes. It rejects if the saved login can't
+   * be removed, or the server can't be reached. On a phone, the client tells the server when the network
    * returns, or at its next start.
    */
   override logout(): Promise<void> {
@@ -421,9 +421,10 @@ export class OfflineClient extends Client {
   /**
    * Erases the signed-in user's account, their data and the groups that they created and never shared, and logs out.
    * If the response is lost, the logout follows when the client finds the account gone, on a phone also after a restart.
+   * A sign-in waits for the response.
    */
   override deleteAccount(): Promise<void> {
-    return this.accountChanges.deleteAccount(() => super.deleteAccount());
+    return this.accountChanges.deleteAccount(async (epoch) => this.query("ERASE USER ? WITH GROUPS", [(await this.me()).id], { group: "", epoch }));
   }
 
   /**
@@ -436,15 +437,15 @@ export class OfflineClient extends Client {
 
   /**
    * Logs in like {@link Client.login}. As with every sign-in, the user stays the same, and it rejects with
-   * `STORAGE_UNAVAILABLE`, if the device can neither save the new login nor record that the saved one has ended.
+   * `STORAGE_UNAVAILABLE`, if the device has another saved login and can't replace it.
    */
   override login(user: string, password: string, code?: string): Promise<User> {
     return this.accountChanges.login(user, password, code);
   }
 
-  /** Gives a guest an address and a password. If the response is lost, call it again: it then logs in with them. */
+  /** Gives a guest an address and a password. If the response is lost, it logs in with them. If that fails too, call it again. */
   override upgrade(email: string, password: string): Promise<SignupResult> {
-    return this.accountChanges.upgrade(this.session?.account, email, password, () => super.upgrade(email, password));
+    return this.connection.suspendDuring(() => this.accountChanges.upgrade(this.session?.account, email, password, () => super.upgrade(email, password)));
   }
 
   /** Also closes lists and inboxes, and stops sending. The promises of pending writes reject, but stored ones are sent by the next client. */

@@ -124,7 +124,7 @@ export class SavedLogin implements LoginStorage {
   /** Resolves when the storage has the logout. Otherwise the removal is retried, but only while the app runs. */
   async confirmRemoval(): Promise<void> {
     await inTime(this.flush()).catch((thrown) => {
-      throw unavailable("removed", thrown, "the user is still signed in after a restart, so unlock the device or free some space, and log out again");
+      throw unavailable("removed", thrown, "the user may still be signed in after a restart, so unlock the device or free some space, and log out again");
     });
   }
 
