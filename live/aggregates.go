@@ -186,6 +186,7 @@ func (m *aggregates) add(rr *resultRead, vals []value.Value) error {
 }
 
 func (m *aggregates) build(ctx context.Context, rr *resultRead) error {
+	defer rr.measureWholeRun()()
 	m.byKey, m.list, m.rows, m.bytes = make(map[string]*bucket), nil, 0, 0
 	m.extremes = 0
 	if len(rr.query.Groups.Keys) == 0 {
@@ -234,7 +235,7 @@ func (m *aggregates) findExtremes(ctx context.Context, rr *resultRead) error {
 // update applies the changes after since. It returns false if that is impossible or
 // a scan would be cheaper; the caller must then call build.
 func (m *aggregates) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
-	most := m.rows + rr.hub.opts.ScanRows
+	most := min(m.rows+rr.hub.opts.ScanRows, rr.historyBudget(m.rows))
 	return rr.forEachChange(ctx, since, most, func(im *images, was, is bool) error {
 		if was {
 			m.count(im.before, false)

@@ -29,6 +29,7 @@ func (m *extremes) maintain(
 		}
 	}
 	if !current {
+		defer rr.measureWholeRun()()
 		m.values, m.stale = make([]value.Value, len(cells)), slices.Repeat([]bool{true}, len(cells))
 	}
 	e := &entry{row: make([]value.Value, len(cells))}
@@ -69,9 +70,10 @@ func (m *extremes) offer(rr *resultRead, i int, vals []value.Value) {
 }
 
 // update applies the changes after since. It returns false if history has been
-// trimmed or redacted, or has more than ScanRows changes.
+// trimmed or redacted, or has too many changes.
 func (m *extremes) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
-	return rr.forEachChange(ctx, since, rr.hub.opts.ScanRows, func(im *images, was, is bool) error {
+	most := min(rr.hub.opts.ScanRows, rr.historyBudget(0))
+	return rr.forEachChange(ctx, since, most, func(im *images, was, is bool) error {
 		for i, cell := range rr.query.Groups.Cells {
 			if was && !m.values[i].IsNull() && !im.before[cell.From].IsNull() &&
 				value.Compare(im.before[cell.From], m.values[i]) == 0 {

@@ -127,6 +127,7 @@ func (m *incremental) maintainRows(ctx context.Context, rr *resultRead, since cl
 // runWhole runs the whole query and replaces all stored rows. Subscribers see only the first most
 // rows. The rest are spares, so an error in one of those only reduces their number.
 func (m *incremental) runWhole(ctx context.Context, rr *resultRead, most int) error {
+	defer rr.measureWholeRun()()
 	c := newRowCollector(rr, m.query, m.rows)
 	m.digests = rowDigests{}
 	discard, size := m.discard, resultSize{}

@@ -104,6 +104,8 @@ func (m *incremental) scanHistory(
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	im := rr.images()
 	maxKeys := min(max(len(m.rows)/2, minDirtyKeys), maxDirtyKeys)
+	// Only changes to other rows use the budget, since a whole run also delays the next update.
+	budget := rr.historyBudget(len(m.rows))
 	for n := 1; changes.Next() && changes.Entry().Seq <= rr.historyEnd; n++ {
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
@@ -113,6 +115,12 @@ func (m *incremental) scanHistory(
 		}
 		if err := im.loadChange(changes, t); err != nil || im.hasRedactedAuthor(t) {
 			return false, err
+		}
+		if !wakes(rr.query, t, &im) {
+			if budget--; budget < 0 {
+				return false, nil
+			}
+			continue
 		}
 		routed := m.addKeys(dirty, t, &im)
 		if !routed || len(dirty.parts) > maxKeys || dirty.bytes > opts.BatchBytes {

@@ -50,6 +50,7 @@ func (m *incremental) maintainTotal(
 			return m.total.row, err
 		}
 	}
+	defer rr.measureWholeRun()()
 	var err error
 	m.ranWhole = true
 	m.total.row, _, err = m.total.maintain(ctx, rr, since, unlimited)

@@ -109,6 +109,8 @@ type materializedResult struct {
 	lastDiff   []*Event  // cached events from prev to cur; nil until needed
 	sweep      uint64    // counts the calls of retainedSize, which marks entries with it
 
+	wholeRunRows int // rows that the last whole computation read; guarded by updateLock
+
 	hasAppends bool   // text was appended to one of the tables; guarded by updateLock
 	callState  string // what liveCall.BeginUpdate last returned; guarded by updateLock
 
@@ -290,7 +292,7 @@ func (r *materializedResult) update(
 	if m, ok := r.maintainer.(*incremental); ok {
 		m.plan = planWithExpressions(r.rerun.Incremental, rr.work.bound)
 	}
-	rr.rerun = r.rerun
+	rr.rerun, rr.usage = r.rerun, usage
 	rr.members, rr.historyEnd = members, sinceTouched.end(rr.applied)
 	if !first {
 		rr.family, rr.needed = r.family, needed
@@ -435,6 +437,7 @@ func (r *materializedResult) makeEvents(
 // resultRead is one read of the store for a materialized result. It holds a view until closed.
 type resultRead struct {
 	tableRead
+	result *materializedResult
 	shard  ident.ShardID
 	group  *queryGroup
 	memory *memory.Account // charged for new entries
@@ -442,7 +445,8 @@ type resultRead struct {
 	rerun   *predicate.Rerun // runs the whole statement of a re-evaluated query
 	members memberChanges    // group members whose rows changed since the previous update
 
-	historyEnd clock.Seq // later changes in the view don't concern the result; set for an update
+	historyEnd clock.Seq   // later changes in the view don't concern the result; set for an update
+	usage      *cost.Usage // counts the rows that the query engine reads; set for an update
 
 	// family, if not nil, links similar queries. The maintainer may reuse an update of theirs that
 	// reaches at least the seq needed, and then sets applied to that update's seq.
@@ -465,7 +469,7 @@ func (r *materializedResult) openFor(ctx context.Context, s *Subscription) (*res
 }
 
 func (r *materializedResult) open() (*resultRead, error) {
-	rr := &resultRead{shard: r.shard.id, group: r.group, memory: &r.memory}
+	rr := &resultRead{result: r, shard: r.shard.id, group: r.group, memory: &r.memory}
 	if err := rr.openView(r.hub, r.shard.id, r.group); err != nil {
 		return nil, err
 	}

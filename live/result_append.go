@@ -101,7 +101,7 @@ func (rr *resultRead) hasAppend(
 	}
 	changes := rows.Changes(ctx, rr.view, rr.user, since)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	for n := 0; n < rr.hub.opts.ScanRows && changes.Next(); n++ {
+	for left := rr.entryBudget(); left > 0 && changes.Next(); left-- {
 		if changes.Entry().Op == row.Append {
 			return true, nil
 		}

@@ -165,8 +165,8 @@ func (rr *resultRead) mayHaveDeletions(ctx context.Context, t *ddl.Table, after 
 	}
 	changes := rows.Changes(ctx, rr.view, rr.user, after)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	for n := 0; changes.Next(); n++ {
-		if n >= rr.hub.opts.ScanRows || changes.Entry().Op == row.Delete {
+	for left := rr.entryBudget(); changes.Next(); left-- {
+		if left == 0 || changes.Entry().Op == row.Delete {
 			return true, nil
 		}
 	}

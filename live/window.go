@@ -57,7 +57,8 @@ func (w *window) maintain(
 // update applies the changes after since. It returns false if there are too many
 // or history has been trimmed; the caller must then call fill.
 func (w *window) update(ctx context.Context, rr *resultRead, since clock.Seq) (bool, error) {
-	pks, err := rr.changedKeys(ctx, since, w.capacity+rr.hub.opts.ScanRows)
+	most := min(w.capacity+rr.hub.opts.ScanRows, rr.historyBudget(len(w.rows)))
+	pks, err := rr.changedKeys(ctx, since, most)
 	if pks == nil || err != nil {
 		return false, err
 	}
@@ -189,6 +190,7 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 }
 
 func (w *window) fill(ctx context.Context, rr *resultRead) error {
+	defer rr.measureWholeRun()()
 	w.rows = nil
 	read := func(path *predicate.Path, budget int) (bool, error) {
 		for _, e := range w.rows { // uncharge the rows of an earlier attempt that was given up

@@ -86,11 +86,17 @@ type world struct {
 // newWorld opens a world on the engine called name.
 func newWorld(t testing.TB, name string, opts live.Options) *world {
 	t.Helper()
-	dir, so := "", store.Options{Engine: memkv.Name, Shards: 3, OpenEngine: memkv.Open}
+	dir, so := "", store.Options{Engine: memkv.Name, OpenEngine: memkv.Open}
 	if name == pebblekv.Name {
 		dir, so.Engine = t.TempDir(), name
 		so.OpenEngine = pebblekv.Opener(pebblekv.Options{})
 	}
+	return newWorldOn(t, dir, so, opts)
+}
+
+func newWorldOn(t testing.TB, dir string, so store.Options, opts live.Options) *world {
+	t.Helper()
+	so.Shards = 3
 	db, err := store.Open(dir, so)
 	if err != nil {
 		t.Fatal(err)
