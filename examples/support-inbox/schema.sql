@@ -73,7 +73,7 @@ GRANT EXECUTE ON PROCEDURE send TO user;
 GRANT EXECUTE ON PROCEDURE download TO user;
 
 CREATE POLICY small_files ON user_files FOR INSERT, UPDATE CHECK (NEW.size <= 2000000);
-CREATE FLOW support.keep_upload ON INSERT OF support.messages WHEN NEW.upload IS NOT NULL DO (
+CREATE FLOW support.keep_upload ON INSERT OF support.messages WHEN NEW.upload IS NOT NULL AND NEW.attachment IS NULL DO (
   STEP kept COPY FILE NEW.upload IN support FROM USER NEW.sender TO GROUP EVENT.owner;
   UPDATE support.messages SET attachment = STEP.kept.id WHERE id = NEW.id
 ) WITH (owner_concurrency = 8);

@@ -1,5 +1,6 @@
 // Tests the rules of schema.sql with the SQL that any user can send.
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 import { createClient } from "../../../sdk/typescript/dist/index.js";
 import { until } from "../../../sdk/typescript/test/server.mjs";
@@ -137,6 +138,30 @@ test("the rules", async (t) => {
     await until(async () => (await call(db, "thread", id))[0].has_file, "the copy");
     await until(async () => (await server.rows("SELECT * FROM system.flow_dead_letters")).length === 9, "nine dead letters");
     assert.equal((await rows(ana, "SELECT id FROM messages WHERE conversation = $1 AND attachment IS NULL", id)).length, 9);
+  });
+
+  await t.test("restoring a company doesn't copy its attachments again", async () => {
+    const complete = async (sql) => {
+      const [{ job_id }] = await server.rows(sql);
+      assert.equal((await server.rows(`WAIT FOR JOB '${job_id}'`))[0].status, "completed");
+    };
+    const db = await signIn(), inOther = async (sql) => (await zoe.query(sql, [], { group: other })).rows;
+    const attachments = () => inOther("SELECT attachment FROM messages WHERE upload IS NOT NULL ORDER BY id");
+    async function sendFile(name) {
+      await db.call("send", [other, name, (await db.files.put(name, name)).id]);
+      const unfinished = "SELECT 1 FROM system.flow_runs WHERE flow = 'support.keep_upload' AND ended_at IS NULL";
+      await until(async () => (await attachments()).at(-1).attachment && (await server.rows(unfinished)).length === 0, "the copy");
+    }
+    await db.call("introduce", [other, "Ida"]);
+    await sendFile("first.txt");
+    const [before] = await attachments();
+    await server.sql(`CREATE STORAGE safe TYPE filesystem WITH (uri = '${join(server.dir, "backups")}')`);
+    await complete(`BACKUP USER '${other}' TO STORAGE safe`);
+    await server.sql(`DELETE FROM support."${other}".messages`);
+    await complete(`RESTORE USER '${other}' FROM STORAGE safe`);
+    await sendFile("second.txt"); // its run starts after any for the restored message
+    assert.deepEqual((await attachments())[0], before);
+    assert.deepEqual(await inOther("SELECT name FROM user_files ORDER BY name"), [{ name: "first.txt" }, { name: "second.txt" }]);
   });
 
   await t.test("one customer can't fill the company's quota", async () => {
