@@ -3,6 +3,8 @@ package files_test
 import (
 	"context"
 	"io"
+	"io/fs"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -88,4 +91,36 @@ func TestCopyFile_whileItsOwnersChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A crash leaves a copy's pieces and its draft, which nobody commits or releases.
+func TestCopyFile_piecesAreSweptAfterACrash(t *testing.T) {
+	f := newHistoryFixture(t, files.Limits{})
+	source := f.put(alice, "a", "content")
+	bobInGroup := bob
+	bobInGroup.Group = "one"
+	for _, to := range []engine.Identity{bob, bobInGroup} {
+		_, err := f.DB.Files().Copier().Stage(t.Context(), alice, to, "app", source)
+		f.must(err)
+	}
+	f.Close()
+	f.Open()
+	wantObjects := func(after time.Duration, want int) {
+		t.Helper()
+		f.move(after)
+		f.must(f.DB.Files().Sweep(t.Context()))
+		var objects []string
+		f.must(filepath.WalkDir(f.Dir, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, keyspace.ObjectSuffix) {
+				objects = append(objects, path)
+			}
+			return err
+		}))
+		if len(objects) != want {
+			t.Errorf("after another %s, the objects are %q, want %d", after, objects, want)
+		}
+	}
+	wantObjects(9*time.Minute, 3)
+	wantObjects(time.Minute+time.Second, 1)
+	f.wantFile(alice, source, "content")
 }
