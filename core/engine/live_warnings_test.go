@@ -270,6 +270,7 @@ func TestEngine_warningSummaries(t *testing.T) {
 		{"INSERT INTO chat.times (id, day) VALUES (1, '26-01-04')", "four-digit year"},
 		{"INSERT INTO chat.times (id, at) VALUES (2, '2026-01-04 10:00:00')", "was dropped"},
 		{"INSERT INTO chat.times (id, at) VALUES (3, 1230)", "without colons"},
+		{"SELECT 9007199254740993 + '2'", "lost digits"},
 		{"SELECT LOG(100)", "LOG10"},
 		{"SELECT 2 ^ 3", "POW"},
 		{"SELECT EXTRACT(WEEK FROM NOW())", "ISO week"},

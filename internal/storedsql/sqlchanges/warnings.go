@@ -29,6 +29,8 @@ const (
 		"DOUBLE to keep fractions, or else DECIMAL(10, 0)"
 	Rounded = "a number was rounded to fit; use a type that keeps its digits, such as " +
 		"DOUBLE or DECIMAL(20, 6), or write ROUND or DIV if that is meant"
+	InexactArithmetic = "text or a parameter was read as a DOUBLE, so a number lost digits; write " +
+		"CAST($1 AS DECIMAL(30, 6)) to keep them, or else CAST($1 AS DOUBLE)"
 	ShortYear = "a date without a four-digit year was read as year, month and day; write it as in " +
 		"'2026-01-31'"
 	DroppedDate       = "the date of a value was dropped; write TIME(value) if that is meant"
@@ -65,5 +67,5 @@ var Warnings = []string{
 	RealIsFloat, MissingScale, Rounded, ShortYear, DroppedDate, TimeWithoutColons, NaturalLog,
 	CaretIsXOR, SundayWeek, PositionZero, MissingSeparator, TrimsText, NowInQuotes,
 	FormatsNumber, BooleanAsText, RoundedInterval, NegativeLength, PopulationOnly, WholeSeconds,
-	GroupInReplacement, TimeAsInteger, DroppedBackslash,
+	GroupInReplacement, TimeAsInteger, DroppedBackslash, InexactArithmetic,
 }

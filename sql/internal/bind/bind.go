@@ -53,6 +53,8 @@ type binder struct {
 	collationVersion uint8
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
 	withoutJSONParam map[*expr.Expr]bool
+	// exactValues has the items of an INSERT's SELECT that go into integer or DECIMAL columns.
+	exactValues map[syntax.Expr]bool
 	// pipeOperands has the operands beside ||, before they were converted to booleans.
 	pipeOperands map[syntax.Expr]*expr.Expr
 }

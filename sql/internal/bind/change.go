@@ -181,7 +181,13 @@ func (b *binder) assignedValue(e syntax.Expr, s *scope, t *rel.Table, column int
 	if _, isDefault := e.(*syntax.Default); isDefault {
 		return nil
 	}
+	defer func(outer bool) { b.ExactParams = outer }(b.ExactParams)
+	b.ExactParams = isExactColumn(t, column)
 	return b.stored(b.scalar(e, s), t, column)
+}
+
+func isExactColumn(t *rel.Table, column int) bool {
+	return column != ownerPosition && t.Columns[column].Type.IsExact()
 }
 
 // stored prepares a value for a column. The column itself converts and checks it.

@@ -21,13 +21,14 @@ type boundCTE struct {
 	// For binding a copy.
 	outer     *scope
 	assigning bool
+	exact     bool  // ExactParams
 	bytes     int64 // including those of the CTEs that it uses
 	used      bool
 }
 
 func (b *binder) with(list []*syntax.CTE, outer *scope) {
 	for _, def := range list {
-		c := &boundCTE{outer: outer, assigning: b.Assigning}
+		c := &boundCTE{outer: outer, assigning: b.Assigning, exact: b.ExactParams}
 		b.ctes[def] = c
 		if def.Recursive {
 			b.recursiveCTE(def, c, outer)

@@ -61,6 +61,8 @@ func (b *binder) mergedQuery(def *syntax.CTE, c *boundCTE) *query {
 	// The first binding has recorded the columns and views that the text uses.
 	uses, views, assigning, copying := b.uses, b.out.Views, b.Assigning, b.copying
 	b.uses, b.out.Views, b.Assigning, b.copying = nil, nil, c.assigning, true
+	defer func(outer bool) { b.ExactParams = outer }(b.ExactParams)
+	b.ExactParams = c.exact
 	q := b.query(def.Query, c.outer, false)
 	b.uses, b.out.Views, b.Assigning, b.copying = uses, views, assigning, copying
 	return q

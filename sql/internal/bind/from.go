@@ -307,7 +307,8 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	b.conditions = append(b.conditions, op.On...)
 	if j.On != nil {
 		both.node = b.node(&rel.Join{}, left.node, right.node)
-		op.On = b.condition(j.On, &scope{parent: c.outer, from: both, clause: "ON"}).Terms(expr.OpAnd)
+		s := &scope{parent: c.outer, from: both, clause: "ON"}
+		op.On = b.filterCondition(j.On, s).Terms(expr.OpAnd)
 	}
 
 	first, second := left.node, right.node

@@ -33,6 +33,7 @@ func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
 	b.Assigning = true
 	switch {
 	case ins.Query != nil:
+		b.markExactValues(ins.Query.Select, t, w.Columns)
 		q := b.query(ins.Query, nil, true)
 		if b.out.Root = q.node; len(q.columns) != len(w.Columns) {
 			b.fail(0, invalid("the SELECT returns %d columns, but the INSERT expects %d",
@@ -98,6 +99,18 @@ func (b *binder) insertRows(rows [][]syntax.Expr, w *rel.Write, t *rel.Table) {
 	}
 }
 
+// markExactValues fills exactValues. It leaves out a SELECT whose items may have to match
+// expressions in its other clauses, which are bound without ExactParams.
+func (b *binder) markExactValues(sel *syntax.Select, t *rel.Table, columns []int) {
+	if sel == nil || sel.GroupBy != nil || sel.Distinct || len(sel.Items) != len(columns) {
+		return
+	}
+	b.exactValues = make(map[syntax.Expr]bool)
+	for i, item := range sel.Items {
+		b.exactValues[item.Expr] = isExactColumn(t, columns[i])
+	}
+}
+
 // insertColumns returns the positions that the rows of an INSERT fill.
 func (b *binder) insertColumns(t *rel.Table, names []syntax.Ident) (positions []int) {
 	if len(names) == 0 {
@@ -146,7 +159,7 @@ func (b *binder) conflict(ins *syntax.Insert, w *rel.Write, from relation) {
 	}
 	if on != nil && on.Where != nil {
 		s.clause = "the WHERE of ON CONFLICT"
-		c.Where = b.condition(on.Where, s)
+		c.Where = b.filterCondition(on.Where, s)
 	}
 }
 

@@ -33,6 +33,10 @@ func (b *binder) scalar(e syntax.Expr, s *scope) *expr.Expr {
 	if !b.Tick() || !b.Grow(exprBytes) {
 		return expr.Null(expr.Type{})
 	}
+	if !b.ExactParams && b.exactValues[e] {
+		b.ExactParams = true
+		defer func() { b.ExactParams = false }()
+	}
 	out := b.bindScalar(e, s)
 	if out.Size > maxExprSize {
 		return b.fail(0, unsupported("an expression is too complex; simplify the statement"))
@@ -54,6 +58,13 @@ func (b *binder) condition(e syntax.Expr, s *scope) *expr.Expr {
 	}
 	b.conditions = append(b.conditions, bound)
 	return b.Truth(bound)
+}
+
+// filterCondition binds the condition of WHERE or ON.
+func (b *binder) filterCondition(e syntax.Expr, s *scope) *expr.Expr {
+	defer func(outer bool) { b.ExactParams = outer }(b.ExactParams)
+	b.ExactParams = true
+	return b.condition(e, s)
 }
 
 // isDistance reports whether x <=> y, used as a value, is the cosine distance, as in pgvector.

@@ -98,7 +98,7 @@ func (b *binder) where(s *scope, condition syntax.Expr) *rel.Node {
 	s.clause, b.Assigning = "WHERE", false
 	s.indexed = b.indexedExprs(s)
 	defer func() { b.Assigning, s.indexed = assigning, nil }()
-	return b.filter(s.from.node, b.condition(condition, s))
+	return b.filter(s.from.node, b.filterCondition(condition, s))
 }
 
 // inKeyOrder orders the rows of a query over one table by the primary key, so that they don't

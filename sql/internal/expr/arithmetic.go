@@ -30,8 +30,13 @@ func (b *Builder) Arithmetic(op string, x, y *Expr) *Expr {
 }
 
 func (b *Builder) numericOperator(op string, x, y *Expr) *Expr {
-	x, y = b.operand(x, y), b.operand(y, x)
-	divides := op == "/" || op == "DIV" || op == "%"
+	exact := b.ExactParams || op == "DIV" // whose result is an integer either way
+	x, y = b.operand(x, y, exact), b.operand(y, x, exact)
+	if b.isParam(x, value.Float64) && y.Type.IsExact() {
+		x = b.floatOperand(x, y.Type)
+	} else if b.isParam(y, value.Float64) && x.Type.IsExact() {
+		y = b.floatOperand(y, x.Type)
+	}
 	var fn binaryFunc
 	var t Type
 	switch {
@@ -42,8 +47,7 @@ func (b *Builder) numericOperator(op string, x, y *Expr) *Expr {
 		x, y = b.exactNumber(x, asArgument), b.exactNumber(y, asArgument)
 		fn = integerOperator(op, t, x.Type, y.Type)
 	case x.Type.IsFloat() || y.Type.IsFloat():
-		x, y, t = b.Convert(x, Double), b.Convert(y, Double), Double
-		fn = floatOperator(op)
+		return b.floatArithmetic(op, x, y)
 	case x.Type.IsInteger() && y.Type.IsInteger() && op != "/":
 		if t = BigInt; x.Type.IsUnsigned() && y.Type.IsUnsigned() {
 			t = Unsigned
@@ -52,8 +56,16 @@ func (b *Builder) numericOperator(op string, x, y *Expr) *Expr {
 		}
 		fn = integerOperator(op, t, x.Type, y.Type)
 	default:
+		if op == "/" {
+			x = b.widenedDividend(x, y)
+		}
 		t, fn = decimalType(op, x.Type, y.Type), decimalOperator(op)
 	}
+	return b.operatorCall(op, fn, t, x, y)
+}
+
+func (b *Builder) operatorCall(op string, fn binaryFunc, t Type, x, y *Expr) *Expr {
+	divides := op == "/" || op == "DIV" || op == "%"
 	if divides {
 		fn = guardDivision(fn, y.Type, b.Assigning)
 	}
@@ -118,11 +130,14 @@ func (b *Builder) mixedSignType(op string, x, y *Expr) Type {
 }
 
 // operand converts e to a number. A NULL takes the type of the other operand.
-func (b *Builder) operand(e, other *Expr) *Expr {
+func (b *Builder) operand(e, other *Expr, exact bool) *Expr {
 	if e.Type.Kind == value.Null && other.Type.IsNumber() {
 		return Null(other.Type)
 	}
-	return b.number(e, inArithmetic)
+	if other.Type.IsFloat() && !other.checksLoss && !b.isParam(other, value.Float64) {
+		return b.number(e, inArithmetic)
+	}
+	return b.numberKeepingDigits(e, inArithmetic, exact)
 }
 
 func guardDivision(divide binaryFunc, divisor Type, fails bool) binaryFunc {
@@ -280,17 +295,19 @@ func (b *Builder) Negate(e *Expr) *Expr {
 	if e.Type.Kind == value.Null {
 		return e
 	}
-	e = b.number(e, inArithmetic)
+	e = b.numberKeepingDigits(e, inArithmetic, b.ExactParams)
 	if e.Op == OpArg && e.Type.Kind == value.Uint64 && b.Pin(e.Index).Uint() > 1<<63 {
 		e = b.Convert(e, Decimal(0))
 	}
 	if e.Type.IsInteger() {
 		return Call(negateInt, BigInt, e)
 	}
-	return Call(&Func{Name: "-", Total: true, Unary: func(_ *Frame, v value.Value) value.Value {
+	out := Call(&Func{Name: "-", Total: true, Unary: func(_ *Frame, v value.Value) value.Value {
 		if v.Kind() == value.Decimal {
 			return decimal.Of(v).Neg().Value()
 		}
 		return value.NewFloat(v.Kind(), -v.Float())
 	}}, e.Type, e)
+	out.checksLoss = e.checksLoss
+	return out
 }

@@ -18,6 +18,9 @@ type Builder struct {
 	// Assigning is set while building a value that is stored. Division by zero is then an
 	// error instead of NULL.
 	Assigning bool
+	// ExactParams is set while building a filter, or a value for an integer or DECIMAL column.
+	// Arithmetic then keeps all digits of a parameter; see exact_params.go.
+	ExactParams bool
 	// Guards are the conditions under which the expressions are valid for other arguments.
 	Guards Guards
 	// Without are the shortcuts that must not be taken.
@@ -26,6 +29,8 @@ type Builder struct {
 	Indexing bool
 	// Doubts and Advice list the calls of Doubt and Advise.
 	Doubts, Advice []string
+
+	hasDecimalParam bool // decimalParam has converted a parameter
 
 	regs    int
 	hashes  map[*Expr]uint64 // the results of Hash

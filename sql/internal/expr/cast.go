@@ -43,6 +43,8 @@ func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
 			return out
 		}
 		return b.Checked(out, 0, checkInteger)
+	case kind == value.Float64 && b.isParam(e, kind): // or arithmetic might read it as a DECIMAL
+		return cast(e, t, "float", func(_ *Frame, v value.Value) value.Value { return v })
 	case kind == value.Int16:
 		return b.castYear(e)
 	case kind == value.Decimal:

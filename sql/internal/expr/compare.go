@@ -320,6 +320,9 @@ func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
 	convert := toTemporal(e, t).Func.Unary
 	return cast(e, t, "valid time", func(f *Frame, v value.Value) value.Value {
 		if out := convert(f, v); !out.IsNull() {
+			if t.Kind == value.Time && !mysqlfunc.IsTime(v) {
+				return longTime(v, out)
+			}
 			return out
 		}
 		advice := "write it as in '2026-01-31 23:59:59'"
@@ -331,6 +334,16 @@ func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
 		return f.Failf(fault.TypeMismatch, "%q can't be read as %s; %s",
 			fault.Excerpt(v.Str(), maxExcerpt), t.Kind.SQL(), advice)
 	})
+}
+
+// longTime returns the TIME to compare with for text that a cast cuts to 838:59:59, as in MySQL.
+// A column holds a fraction of a second more. Text beyond that is greater or less than every TIME.
+func longTime(text, cut value.Value) value.Value {
+	if exact, err := value.Parse(value.Time, strings.TrimSpace(text.Str())); err == nil {
+		return exact
+	}
+	const microsPerSecond = 1_000_000
+	return value.NewInt(value.Time, cut.Int()+int64(cmp.Compare(cut.Int(), 0))*microsPerSecond)
 }
 
 // zeroDate is 0000-01-01, which comes before every date that can be stored.

@@ -66,7 +66,7 @@ func (b *Builder) Truth(e *Expr) *Expr {
 	case value.Null:
 		return Null(Bool)
 	}
-	return b.Compare(Ne, b.Number(e), Const(value.NewBigInt(0)))
+	return b.Compare(Ne, b.number(e, asArgument), Const(value.NewBigInt(0)))
 }
 
 // ToJSON returns e as a JSON value, in which text is a string.

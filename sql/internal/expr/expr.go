@@ -41,9 +41,12 @@ type Expr struct {
 	Literal bool // an OpArg that is written in the statement
 	Hex     bool // a hexadecimal literal
 	Unnamed bool // a column whose Name is the text of its expression, which may contain values
-	Type    Type
-	Args    []*Expr
-	Index   int
+	// checksLoss marks a DOUBLE that is one only because of text or a parameter; see exact_params.go.
+	checksLoss bool
+
+	Type  Type
+	Args  []*Expr
+	Index int
 	// EXPLAIN shows a column by its Name, or else by the Source that it is computed from.
 	Name   string
 	Source *Expr

@@ -22,8 +22,10 @@ const (
 )
 
 // Number returns e as a number of the type that it has in arithmetic: dates are integers such
-// as 20260102, an ENUM is its position, and text is a DOUBLE.
-func (b *Builder) Number(e *Expr) *Expr { return b.number(e, asArgument) }
+// as 20260102, an ENUM is its position, and text is a DOUBLE, except under ExactParams.
+func (b *Builder) Number(e *Expr) *Expr {
+	return b.numberKeepingDigits(e, asArgument, b.ExactParams)
+}
 
 func (b *Builder) number(e *Expr, use numberUse) *Expr {
 	switch kind := e.Type.Kind; {
@@ -95,11 +97,34 @@ func (b *Builder) exactNumber(e *Expr, use numberUse) *Expr {
 		})
 	}
 	return b.parsedNumber(e, t, "exact", use, func(f *Frame, text string) value.Value {
-		if len(text) <= ddl.MaxPrecision+len("-0.") && !strings.ContainsAny(text, "eE") {
-			return decimal.Parse(text).Value()
+		if n, ok := parseDecimal(text); ok {
+			return n.Value()
 		}
 		return decimal.FromFloat(parseFloat(f, text, isGiven(e))).Value()
 	})
+}
+
+// parseDecimal reads a result of leadingNumber, unless it has an exponent or is too large for a
+// DECIMAL. To bound the work, it replaces the end of a very long fraction by one digit, which
+// rounds and compares as the whole end does.
+func parseDecimal(text string) (n decimal.Number, ok bool) {
+	if strings.ContainsAny(text, "eE") {
+		return n, false
+	}
+	if len(text) <= ddl.MaxPrecision {
+		return decimal.Parse(text), true
+	}
+	integer, fraction, _ := strings.Cut(strings.TrimLeft(text, "+-0"), ".")
+	if len(integer) > ddl.MaxPrecision {
+		return n, false
+	}
+	if fraction = strings.TrimRight(fraction, "0"); len(fraction) > decimal.MaxInternalScale {
+		fraction = fraction[:decimal.MaxInternalScale] + "1"
+	}
+	if n = decimal.Parse("0" + integer + "." + fraction); text[0] == '-' {
+		n = n.Neg()
+	}
+	return n, true
 }
 
 // parsedNumber returns a cast that passes the number at the start of text or JSON to parse.
@@ -168,7 +193,7 @@ func leadingNumber(s string) (number string, whole bool) {
 }
 
 func (b *Builder) toFloat(e *Expr, t Type) *Expr {
-	e, kind := b.Number(e), t.Kind
+	e, kind := b.number(e, asArgument), t.Kind
 	switch from := e.Type; {
 	case from.Kind == kind:
 		return e
