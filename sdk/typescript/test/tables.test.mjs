@@ -112,6 +112,22 @@ test("rows by table", async (t) => {
     });
   }
 
+  await run("apply the writes of query in commit order, whichever response comes first", async (db, device) => {
+    await visit(db, device, "SELECT id, text, n FROM notes", "a,b,c");
+    device.responses.shut = true;
+    const writes = [];
+    for (const set of ["n = n + 1", "n = n * 10"]) {
+      writes.push(db.query(`UPDATE notes SET ${set} WHERE id = 2`));
+      await until(() => device.responses.waiting.length === writes.length, "the write's commit");
+    }
+    device.responses.waiting.pop()();
+    await writes[1];
+    device.responses.open();
+    await writes[0];
+    const view = await first(reloadOffline(db, device), "SELECT id, text, n FROM notes", "a,b,c");
+    assert.equal(view.rows[1].n, 10);
+  });
+
   await run("keep a write whose change was lost", async (db, device) => {
     await visit(db, device, all, "a,b,c");
     await open(db, all, "a,b,c");

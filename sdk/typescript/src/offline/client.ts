@@ -474,10 +474,15 @@ export class OfflineClient extends Client {
     const waiting = this.withRealKeys((real) => replaceInCall(call, real), o.signal);
     const { session, settings } = this;
     const sent = waiting ? { ...await waiting, epoch } : call;
-    const results = await this.sendAsItIs<T>(sent, o);
-    const context = { namespace: o.namespace ?? settings.namespace, as: o.as ?? settings.as, group: groupFor(o, settings) };
-    if (session && session === this.session && !o.dryRun) session.tables.noteRequest(sent.json, context, results);
-    return results;
+    const endRequest = session?.tables.beginRequest(sent.json);
+    try {
+      const results = await this.sendAsItIs<T>(sent, o);
+      const context = { namespace: o.namespace ?? settings.namespace, as: o.as ?? settings.as, group: groupFor(o, settings) };
+      if (session && session === this.session && !o.dryRun) session.tables.noteRequest(sent.json, context, results);
+      return results;
+    } finally {
+      endRequest?.();
+    }
   }
 
   /** Waits for the real keys that `replace` looks up, for as long as a request is retried. Returns undefined if there are none. */

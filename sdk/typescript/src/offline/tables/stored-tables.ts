@@ -15,10 +15,13 @@ import { QueuedWrite, type StoredWrite } from "../write.js";
 import { TableStore, tagOf } from "./table-store.js";
 import { Table } from "./table.js";
 import { Tables, type InFlight } from "./tables.js";
+import { highestSeq } from "./write-runner.js";
 
 /** The most rows of one table that are kept, apart from those of open queries. */
 const maxRows = 50_000;
 const saveDelayMs = 250;
+/** How long an answered write waits for those that may have committed before it. It is not stored meanwhile. */
+const maxOvertakingMs = 2000;
 
 /** What a tab tells the others: it has saved some buckets, or has deleted a table's or an owner's rows. */
 export type TablesMessage =
@@ -32,6 +35,11 @@ export interface StoredTablesOptions {
   outbox: Outbox;
   schemas: Schemas;
   tell(message: TablesMessage): void;
+}
+
+function statementsOf(request: unknown): WireStatement[] {
+  const json = request as Partial<WireStatement> & { statements?: WireStatement[] } | undefined;
+  return json?.statements ?? (typeof json?.sql === "string" ? [json as WireStatement] : []);
 }
 
 /**
@@ -50,6 +58,10 @@ export class StoredTables extends Tables {
   private readonly store: TableStore<InFlight>;
   /** Confirmed writes that have a record in the store until their rows are saved. */
   private unsavedWrites: QueuedWrite[] = [];
+  /** Answered writes of `query` that may have overtaken another. `n = n + 1` must be applied in commit order. */
+  private answered: QueuedWrite[] = [];
+  private answeredTimer: ReturnType<typeof setTimeout> | undefined;
+  private unansweredWrites = 0;
   private closed = false;
   private readonly changed = new Set<Table>();
   private saving: ReturnType<typeof setTimeout> | undefined;
@@ -67,6 +79,7 @@ export class StoredTables extends Tables {
   }
 
   override note(write: QueuedWrite): void {
+    this.applyAnswered();
     if (write.record.number !== undefined && changesTables(write, write.outcome, this.options.user)) this.unsavedWrites.push(write);
     super.note(write);
   }
@@ -84,17 +97,26 @@ export class StoredTables extends Tables {
     this.saveSoon(table);
   }
 
-  /** Applies the writes of a request that was not queued, such as one of `query`. */
+  /** Notes that a request is being sent without the outbox. Call the result when it has ended, after `noteRequest`. */
+  beginRequest(request: unknown): () => void {
+    if (!statementsOf(request).some(({ sql }) => writeStatement.test(sql))) return () => {};
+    this.unansweredWrites++;
+    return () => {
+      if (--this.unansweredWrites === 0) this.applyAnswered();
+    };
+  }
+
+  /** Takes the writes of such a request. They are applied once no other write is unanswered, or after `maxOvertakingMs`. */
   noteRequest(request: unknown, context: Pick<StoredWrite, "namespace" | "as" | "group">, results: Result<unknown>[]): void {
-    const json = request as Partial<WireStatement> & { statements?: WireStatement[] } | undefined;
     const seq = results.map((result) => result.seq).filter(Boolean).at(-1);
-    const all = json?.statements ?? (typeof json?.sql === "string" ? [json as WireStatement] : []);
+    const all = statementsOf(request);
     if (!seq || all.length !== results.length) return;
     const statements = all.filter(({ sql }, i) => results[i]!.rowCount > 0 && writeStatement.test(sql)).map(({ sql, params = [] }) => ({ sql, params }));
     if (statements.length === 0) return;
     const write = new QueuedWrite({ ...context, id: newID(), createdAt: new Date().toISOString(), statements, keys: [], preview: {} }, this.options.user);
     write.outcome = { seq };
-    this.note(write);
+    this.answered.push(write);
+    this.answeredTimer ??= setTimeout(() => this.applyAnswered(), maxOvertakingMs);
   }
 
   /** Stores what has changed. */
@@ -155,6 +177,7 @@ export class StoredTables extends Tables {
     this.tables.clear();
     this.changed.clear();
     this.unapplied = [];
+    this.answered = [];
     this.invalidate();
     void this.store.clear();
     this.unsavedWrites = [];
@@ -162,6 +185,7 @@ export class StoredTables extends Tables {
   }
 
   override close(): void {
+    this.applyAnswered();
     this.save();
     this.closed = true;
     super.close();
@@ -218,6 +242,13 @@ export class StoredTables extends Tables {
       for (const [temporary, real] of Object.entries(write.outcome!.keys ?? {})) outbox.realKeys.set(temporary, real);
       this.note(write);
     }
+  }
+
+  private applyAnswered(): void {
+    clearTimeout(this.answeredTimer);
+    this.answeredTimer = undefined;
+    const seqOf = (write: QueuedWrite): bigint => BigInt(highestSeq(write.outcome!.seq!));
+    for (const write of this.answered.splice(0).sort((a, b) => Number(seqOf(a) - seqOf(b)))) super.note(write);
   }
 
   private saveSoon(table: Table): void {

@@ -242,7 +242,7 @@ export class WriteRunner {
 }
 
 /** The seq of a commit on several shards has a part for each. */
-function highestSeq(seq: string): string {
+export function highestSeq(seq: string): string {
   return String(seq.split(",").map((part) => BigInt(part.slice(part.indexOf(":") + 1))).reduce((a, b) => (a > b ? a : b)));
 }
 
