@@ -99,8 +99,8 @@ func TestEngine_longNamesOfLiveResultsAreCharged(t *testing.T) {
 }
 
 // Subscribers who read the same large row wait for each other, instead of running out of memory.
+// It is not parallel, because the server limits the wall time of evaluating one row.
 func TestEngine_liveQueriesTakeTurnsAtLargeRows(t *testing.T) {
-	t.Parallel()
 	b := liveMemoryBench(t)
 	var viewers []*viewer
 	for i := range 12 {
