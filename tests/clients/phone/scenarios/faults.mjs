@@ -12,6 +12,14 @@ const carries = (text) => ({ body }) => Boolean(body?.includes(text));
 /** @param {import("../harness/network.mjs").Request} request */
 const isRefresh = ({ url }) => url.endsWith("/auth/refresh");
 
+async function keepAccountWithoutResponse({ screen, network }) {
+  for (const label of ["Back", "Your account", "Keep your account"]) await screen.press(label);
+  await screen.type("Email", "ben@example.com");
+  await screen.type("Password", password);
+  network.failNext("lose-response", ({ url }) => url.endsWith("/upgrade"));
+  await screen.press("Save");
+}
+
 /** @type {Record<string, import("./chat.mjs").Scenario>} */
 export const scenarios = {
   async "a guest outlasts a start with a locked keychain"(t, build, platform) {
@@ -143,14 +151,22 @@ export const scenarios = {
     assert.doesNotMatch(ana.screen.text, /wrong/);
   },
 
-  async "a guest whose response to keeping the account is lost is told to sign in"(t, build, platform) {
+  async "a guest whose response to keeping the account is lost stays signed in"(t, build, platform) {
     const { ben } = await startChat(t, build, platform);
-    for (const label of ["Back", "Your account", "Keep your account"]) await ben.screen.press(label);
-    await ben.screen.type("Email", "ben@example.com");
-    await ben.screen.type("Password", password);
-    ben.network.failNext("lose-response", ({ url }) => url.endsWith("/upgrade"));
-    await ben.screen.press("Save");
+    await keepAccountWithoutResponse(ben);
+    await ben.screen.shows("Turn on notifications");
+    await ben.screen.shows("ben@example.com");
+    ben.kill();
+    await openRoom(ben.launch());
+  },
+
+  async "a guest who can't be signed in again after keeping the account is told to sign in"(t, build, platform) {
+    const { ben } = await startChat(t, build, platform);
+    let loginFails = true;
+    for (let i = 0; i < 100; i++) ben.network.failNext("lose-response", ({ url }) => loginFails && url.endsWith("/login"));
+    await keepAccountWithoutResponse(ben);
     await ben.screen.shows("Sign in again, with your new password");
+    loginFails = false;
     await enterPassword(ben, "ben@example.com", "Sign in");
     await openRoom(ben);
   },
