@@ -86,7 +86,7 @@ func ofTables(k dialect.KindInfo) bool {
 	switch k.Kind {
 	case dialect.CreateUserTable, dialect.CreateSharedTable, dialect.CreateStreamTable,
 		dialect.ShowTables, dialect.ShowTableStatus, dialect.DropView, dialect.ShowCreateView, dialect.Call,
-		dialect.UndoChanges:
+		dialect.UndoChanges, dialect.CopyFile:
 		return false
 	}
 	return k.Class == dialect.Read || k.Class == dialect.Write || k.Area == "table" ||

@@ -40,7 +40,7 @@ func TestKalam_schema_ts(t *testing.T) {
 	k.want(0, "export interface Tables {", "", "", ts("--namespace", "system")...)
 	k.want(0, `"chat/groups.messages": {`, "", "", "schema", "ts", "--url", withoutOwners(t, s.URL))
 
-	k.want(0, "final class ChatMessagesRow {", "", "", "schema", "dart", "--url", s.URL)
+	k.want(0, "final class ChatMessagesRow extends _Row {", "", "", "schema", "dart", "--url", s.URL)
 
 	file := filepath.Join(t.TempDir(), "chat.ts")
 	k.want(0, "", "", "", ts("--namespace", "Chat", "--out", file)...)
