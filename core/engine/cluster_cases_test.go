@@ -115,10 +115,11 @@ var sharedClusterCases = map[int]map[string]func(*testing.T, *nodes){
 		"VectorIndex": testClusterVectorIndex,
 	},
 	3: {
-		"AnyNode":        testClusterAnyNode,
-		"PopularRow":     testClusterPopularRow,
-		"Schedules":      testClusterSchedules,
-		"ValidatedReads": testClusterValidatedReads,
+		"AnyNode":         testClusterAnyNode,
+		"PopularRow":      testClusterPopularRow,
+		"RepeatedRefusal": testClusterRepeatedRefusal,
+		"Schedules":       testClusterSchedules,
+		"ValidatedReads":  testClusterValidatedReads,
 	},
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -122,5 +123,18 @@ func TestNumbered_forgottenWithTheUser(t *testing.T) {
 			f.Run(root, create)
 			sendNumbered(t, f.DB, enginetest.Alice, "device", 1, insert, "")
 		})
+	}
+}
+
+// A node that may be behind runs a refused statement again. That includes a BEGIN which has found
+// the recorded refusal of an earlier copy.
+func testClusterRepeatedRefusal(t *testing.T, ns *nodes) {
+	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY); REVOKE INSERT ON app.t FROM user")
+	req := engine.Request{SQL: "BEGIN; INSERT INTO app.t VALUES (1); COMMIT", RequestID: "refused", Retry: true}
+	for _, node := range []ident.NodeID{1, 1, 2} {
+		err := ns.engine(node).Execute(t.Context(), enginetest.Alice, req, func(*engine.Result) error { return nil })
+		if !fault.Is(err, fault.PermissionDenied) {
+			t.Errorf("node %d: got %v, want PERMISSION_DENIED", node, err)
+		}
 	}
 }

@@ -39,6 +39,7 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	}
 	r.session.Begin(r.id, reads)
 	if err := r.recallCommit(); err != nil {
+		r.session.End(nil) // the statement may run again
 		return err
 	}
 	return emit(&Result{Message: "transaction begun"})
