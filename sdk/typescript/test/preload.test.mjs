@@ -94,6 +94,33 @@ test("preloaded rows", async (t) => {
     await until(() => shown.at(-1) === "newer,mine", "the server's rows");
   });
 
+  for (const [preload, create] of [[preloadLive, liveQuery], [preloadList, listQuery]]) {
+    await t.test(`of ${preload.name} are not replaced by older stored rows while those catch up`, async (t) => {
+      await server.sql("UPDATE app.notes SET text = 'outdated'", "ana");
+      const sql = "SELECT id, text FROM notes";
+      const phone = new Device(t, server);
+      const first = await phone.login("ana");
+      const before = create(first, sql);
+      before.subscribe(() => undefined);
+      await until(() => before.get().rows.length > 0, "the first rows");
+      await phone.stores("outdated");
+      first.close();
+      await server.sql("UPDATE app.notes SET text = 'new'", "ana");
+
+      phone.messages.shut = true;
+      phone.received.length = 0;
+      const client = phone.client();
+      const [seeded, plain] = [create(client, sql, [], { preloaded: await preload(forServer, sql) }), create(client, sql)];
+      for (const query of [seeded, plain]) t.after(query.subscribe(() => undefined));
+      while (!phone.received.some(({ type }) => type === "initial_data_batch")) { // the changes after a resume stay behind
+        await until(() => phone.messages.waiting.length > 0, "a message");
+        phone.messages.waiting.shift()();
+      }
+      await until(() => !plain.get().loading && !(plain.get().state ?? plain.get()).stored, "the server's answer");
+      assert.equal(seeded.get().rows[0].text, "new");
+    });
+  }
+
   await t.test("are not shown to another user, or for another query", async (t) => {
     const preloaded = await preloadLive(forServer, notes);
     assert.equal(liveQuery(db, notes, [], { preloaded, group: "room" }).get().loading, true);

@@ -20,6 +20,8 @@ export interface ListOptions extends Pick<LiveOptions, "params" | "namespace" | 
   pageSize?: number;
   /** The key of the row to start at. By default the list starts at its end. */
   around?: string | number | bigint | undefined;
+  /** @internal See `LiveOptions`. */
+  hasNewerRows?: boolean;
 }
 
 /** What accompanies the rows of a list. */

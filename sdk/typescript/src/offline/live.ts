@@ -420,7 +420,7 @@ export class LocalLive extends Live {
       const decode = decoder(column, this.host.connection.settings.bigint);
       if (decode) for (const row of rows) row[column.name] = decode(row[column.name] as Json);
     }
-    this.resuming = cursor !== undefined && !this.grown;
+    this.resuming = cursor !== undefined && !this.grown && !this.given.hasNewerRows;
     this.sub.keyColumns = key;
     this.sub.version = version;
     this.sub.schema = columns;
