@@ -49,8 +49,8 @@ type Env struct {
 	Webhook string
 	// PushService is like Webhook, for the endpoints of push subscriptions.
 	PushService string
-	// PhoneService is like Webhook, for a pushtest.Phones. It is "" in a scenario with the previous
-	// release, which refuses its settings.
+	// PhoneService is like Webhook, for a pushtest.Phones. The previous release refuses its
+	// settings, so it is "" in a scenario with that release, and in benchmarks, which may run it.
 	PhoneService string
 	// ModelProvider is like Webhook, for the URLs of models.
 	ModelProvider string

@@ -30,7 +30,7 @@ func (e *Env) allowWebhook() error {
 
 // allowPhones chooses Env.PhoneService.
 func (e *Env) allowPhones() error {
-	if e.Has(Release) {
+	if e.Has(Release) || len(e.config.Workloads) == 0 {
 		return nil
 	}
 	port, err := blackbox.FreePort()
