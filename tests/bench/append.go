@@ -45,7 +45,7 @@ func (b *bench) appendLoad(ctx context.Context, load results.SteadyLoad) (err er
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	for _, sql := range []string{
-		"CREATE NAMESPACE bench", "CREATE USER TABLE bench.written " + schema,
+		"CREATE NAMESPACE bench", createConversations,
 	} {
 		if _, err := s.root().SQL(ctx, sql); err != nil {
 			return err

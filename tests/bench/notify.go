@@ -15,29 +15,24 @@ import (
 const (
 	more    = 2000 // further ones, whose memory is measured
 	writers = 8    // of the notification test; each writes to its own users
+
+	createConversations = "CREATE USER TABLE bench.written " + schema
 )
 
 // notify measures the memory of an idle subscriber, the latency of an INSERT to its subscriber at a
 // fixed rate, and the highest rate.
 func (b *bench) notify(ctx context.Context) (err error) {
-	s, err := b.launch(ctx)
+	if err := b.idleSubscribers(ctx); err != nil {
+		return err
+	}
+	s, err := b.setUp(ctx, []string{createConversations})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	for _, sql := range []string{
-		"CREATE NAMESPACE bench", "CREATE USER TABLE bench.written " + schema,
-	} {
-		if _, err := s.root().SQL(ctx, sql); err != nil {
-			return err
-		}
-	}
 	all, err := s.subscribeAll(ctx, 0, results.Notify.Subscribers)
 	defer closeAll(all)
 	if err != nil {
-		return err
-	}
-	if err := b.idleSubscribers(ctx, s); err != nil {
 		return err
 	}
 	if err := b.notifyLatency(ctx, s, all); err != nil {
@@ -73,10 +68,20 @@ func (b *bench) notifyLatency(ctx context.Context, s *server, all []*subscriber)
 	}, []variant{{"_p50", "ms", millis(o.at(0.5))}, {"_p99", "ms", millis(o.at(0.99))}})
 }
 
-// idleSubscribers measures what more subscribers take, beside those that are
-// there: the first ones use what a start left behind.
-func (b *bench) idleSubscribers(ctx context.Context, s *server) error {
+// idleSubscribers measures the memory of further subscribers, since the first ones reuse what the
+// start left behind. It sets GOGC, or they would fit in the garbage that a small heap may have.
+func (b *bench) idleSubscribers(ctx context.Context) (err error) {
 	const settle = 3 * time.Second
+	s, err := b.setUp(ctx, []string{createConversations}, "GOGC=50")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	first, err := s.subscribeAll(ctx, 0, results.Notify.Subscribers)
+	defer closeAll(first)
+	if err != nil {
+		return err
+	}
 	if err := retry.Sleep(ctx, settle); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ const (
 	manyEach         = 100
 	roomSubscribers  = 10_000
 	eventsPerSecond  = 20
+	fillEvents       = 40 // of 16 KiB
 	crowdConnections = "KALAMDB_LIMITS_CONNECTIONS=15000"
 )
 
@@ -120,18 +121,12 @@ func (b *bench) stalled(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// What the network holds is filled first.
-	n, err := s.pace(ctx, b.duration, eventsPerSecond, func(n int) []byte {
-		return insertEvent(at+n, 0, time.Now(), strings.Repeat("x", 16<<10))
-	})
-	if err != nil {
-		return err
-	}
-	if _, err := healthy.do(cmdTold); err != nil {
+	if err := s.fillSockets(ctx, healthy, at); err != nil {
 		return err
 	}
 	conditions := fmt.Sprintf("beside %d that take nothing", stalledSockets)
-	if _, err := b.delivery(ctx, s, healthy, at+n, "healthy_beside_stalled", conditions); err != nil {
+	_, err = b.delivery(ctx, s, healthy, at+fillEvents, "healthy_beside_stalled", conditions)
+	if err != nil {
 		return err
 	}
 	after, err := memory(s.PID(), keyResident)
@@ -141,6 +136,30 @@ func (b *bench) stalled(ctx context.Context) (err error) {
 	return b.report(Figure{Name: "memory_of_stalled", Value: (after - before) / (1 << 20), Unit: "MB",
 		Durability: "none", Clients: stalledSockets,
 		Conditions: "resident memory beyond that of the same sockets idle, of one stream"})
+}
+
+// fillSockets publishes more than the stalled sockets' buffers hold. Writing that to the sockets
+// takes the server longer than the inserts, so it also waits until the server is idle.
+func (s *server) fillSockets(ctx context.Context, healthy *crowd, from int) error {
+	c, err := blackbox.DialWire(s.host(), s.root().Authorization, "")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for n := range fillEvents {
+		if _, err := c.Do(insertEvent(from+n, 0, time.Now(), strings.Repeat("x", 16<<10))); err != nil {
+			return err
+		}
+	}
+	meter := cpuMeter{pids: []int{s.PID()}}
+	if err := meter.settle(ctx); err != nil {
+		return err
+	}
+	a, err := healthy.do(cmdTold)
+	if want := fillEvents * healthySockets; err == nil && a.Told != want {
+		return fmt.Errorf("the healthy sockets received %d large events instead of %d", a.Told, want)
+	}
+	return err
 }
 
 // delivery publishes small events and reports how long they took.
@@ -179,7 +198,7 @@ func (b *bench) delivery(
 // subscriptions measures how long it takes to open very many live queries.
 func (b *bench) subscriptions(ctx context.Context) (err error) {
 	// The last places of live.subscriptions go only to users who have few live queries.
-	s, err := b.setUp(ctx, []string{"CREATE USER TABLE bench.written " + schema},
+	s, err := b.setUp(ctx, []string{createConversations},
 		"KALAMDB_LIVE_SUBSCRIPTIONS=110000")
 	if err != nil {
 		return err
@@ -254,7 +273,7 @@ func (b *bench) rooms(ctx context.Context) (err error) {
 
 // reconnect measures how long it takes to resume everybody after all were cut.
 func (b *bench) reconnect(ctx context.Context) (err error) {
-	s, err := b.setUp(ctx, []string{"CREATE USER TABLE bench.written " + schema})
+	s, err := b.setUp(ctx, []string{createConversations})
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (b *bench) manyUsers(ctx context.Context, name string, own bool) (err error
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	for _, sql := range []string{
-		"CREATE NAMESPACE bench", "CREATE USER TABLE bench.written " + schema,
+		"CREATE NAMESPACE bench", createConversations,
 	} {
 		if _, err := s.root().SQL(ctx, sql); err != nil {
 			return err
