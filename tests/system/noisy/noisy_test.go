@@ -87,6 +87,7 @@ func TestNoisyNeighbours(t *testing.T) {
 	for _, q := range quiet {
 		testkit.WantRows(t, q.client, "SELECT COUNT(*) FROM app.notes", []string{strconv.Itoa(q.sent)})
 	}
+	awaitAbandonedRequests(t, root)
 }
 
 // runPhase runs the phase's workers for every noisy user, and returns what the quiet users measured

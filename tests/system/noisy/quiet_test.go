@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,29 +84,42 @@ func watchAsOperator(ctx context.Context, t *testing.T, root *blackbox.Client) {
 			t.Errorf("SHOW PROCESSLIST failed: %v", err)
 			return
 		}
-		if err := readMetrics(t.Context(), root); err != nil {
+		if _, err := readMetrics(t.Context(), root); err != nil {
 			t.Errorf("/metrics failed: %v", err)
 			return
 		}
 	}
 }
 
-func readMetrics(ctx context.Context, c *blackbox.Client) error {
+// awaitAbandonedRequests waits for the requests whose clients left at the end of the last phase.
+// The server notices that an upload's client has gone only after it has read the bytes that had
+// already arrived, which it does at that user's share of the processor.
+func awaitAbandonedRequests(t *testing.T, root *blackbox.Client) {
+	testkit.Eventually(t, "the end of the abandoned requests", func() bool {
+		metrics, err := readMetrics(t.Context(), root)
+		if err != nil {
+			t.Fatalf("/metrics failed: %v", err)
+		}
+		return strings.Contains(metrics, "\nkalamdb_requests_in_flight 1\n") // the one for /metrics
+	})
+}
+
+func readMetrics(ctx context.Context, c *blackbox.Client) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL+"/metrics", nil)
 	if err != nil {
-		return err
+		return "", err
 	}
 	request.Header = c.Header()
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("status %s", response.Status)
+		return "", fmt.Errorf("status %s", response.Status)
 	}
-	_, err = io.Copy(io.Discard, response.Body)
-	return err
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
 }
 
 type latencies struct{ inserts, notifications []time.Duration }
