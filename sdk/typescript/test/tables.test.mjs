@@ -15,14 +15,15 @@ test("rows by table", async (t) => {
     CREATE TABLE app.counts (who TEXT PRIMARY KEY, text INT) WITH (AUTHOR = 'who');
     CREATE TABLE app.blobs (id INT PRIMARY KEY, text BYTES NOT NULL);
     CREATE TABLE app.big (id BIGINT PRIMARY KEY, text TEXT);
+    CREATE TABLE app.cards (id UUID PRIMARY KEY DEFAULT UUID_V7(), text TEXT);
     CREATE STREAM TABLE app.typing (id INT PRIMARY KEY, text TEXT) WITH (TTL = '1h')`);
   const asAna = (sql) => server.sql(sql, "ana");
   const inRoom = (sql) => server.sql(`EXECUTE IN GROUP 'room' (${sql})`);
-  const run = (name, f) => t.test(name, async (t) => {
+  const run = (name, f, options) => t.test(name, async (t) => {
     await asAna(`DELETE FROM app.chats; DELETE FROM app.notes; DELETE FROM app.counts; INSERT INTO app.chats VALUES (1, 'one'), (2, 'two');
       INSERT INTO app.notes (id, chat, text) VALUES (1, 1, 'a'), (2, 1, 'b'), (3, 2, 'c')`);
     const device = new Device(t, server);
-    await f(await device.login("ana"), device, t);
+    await f(await device.login("ana", options), device, t);
   });
   /** Opens a query until the server has answered it with these texts. */
   const open = async (db, sql, texts, options, method) => {
@@ -195,6 +196,21 @@ test("rows by table", async (t) => {
     for (const view of views) await view.shows("a,b,c,changed");
     assert.deepEqual(views.flatMap(({ history }) => history).filter((rows) => rows.length > 4), []);
   });
+
+  for (const [deviceKeys, early] of [[false, "changed,mine?"], [true, "changed"]]) {
+    await run(`show such a row as ${early} while the response is late, and then once (deviceKeys: ${deviceKeys})`, async (db, device) => {
+      await asAna("DELETE FROM app.cards");
+      await visit(db, device, "SELECT * FROM cards", "");
+      device.responses.shut = true;
+      await queue(db, "INSERT INTO cards (text) VALUES ('mine')");
+      await until(() => device.responses.waiting.length > 0, "the insert");
+      await asAna("UPDATE app.cards SET text = 'changed'");
+      const view = await open(db, "SELECT id, text FROM cards", early);
+      device.responses.open();
+      await view.shows("changed");
+      assert.equal(Math.max(...view.history.map((rows) => rows.length)), deviceKeys ? 1 : 2);
+    }, { deviceKeys });
+  }
 
   await run("show a new row once if its own transaction changes it", async (db, device) => {
     await visit(db, device, "SELECT * FROM chats", "one,two");
