@@ -109,11 +109,14 @@ replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shri
 
 # A number of inputs and not a time: a target that is stopped by the clock may
 # fail with "context deadline exceeded" and nothing found (golang/go#75804).
-fuzz: ## run every fuzz target for FUZZTIME (default 200000x, that many inputs)
-	@set -e; for f in $$(grep -rlE '^func Fuzz' $(TEST_FILES)); do \
+# Minimizing has a limit too. Go would spend up to a minute on each input that reaches new code.
+fuzz: ## run every fuzz target, or those of PKG=, for FUZZTIME (default 200000x, that many inputs)
+	@set -e; files=$$(grep -rlE '^func Fuzz' $(if $(PKG),$(PKG)/*_test.go,$(TEST_FILES))) || \
+	    { echo "$(PKG) has no fuzz target; set PKG to the folder of a package that has one"; exit 1; }; \
+	for f in $$files; do \
 	    for t in $$(sed -nE 's/^func (Fuzz[A-Za-z0-9_]+)\(.*/\1/p' $$f); do \
 	        echo "$$t in $$(dirname $$f)"; \
-	        go test -run '^$$' -fuzz "^$$t\$$" -fuzztime $(FUZZTIME) ./$$(dirname $$f); \
+	        go test -run '^$$' -fuzz "^$$t\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 500x ./$$(dirname $$f); \
 	    done; \
 	done
 
