@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/privacy/sqlwarn"
@@ -210,12 +209,12 @@ func testClusterLiveWarnings(t *testing.T, ns *nodes) {
 	const sql = "SELECT id FROM app.t WHERE n > 0"
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE USER TABLE app.t (id INT PRIMARY KEY, n TEXT)")
 	var readers []*reader
-	ns.each(func(at ident.NodeID) {
-		r := ns.follow(at, root, engine.Subscription{SQL: sql})
+	for _, n := range ns.list {
+		r := ns.follow(n.ID, root, engine.Subscription{SQL: sql})
 		expect[live.Ack](r)
 		expect[live.Batch](r)
 		readers = append(readers, r)
-	})
+	}
 	ns.must(1, root, "INSERT INTO app.t VALUES (1, 'secret')")
 	for _, r := range readers {
 		m := r.next()
