@@ -135,6 +135,9 @@ func sibling(text *Text, pinned []int) string {
 			}
 			arg++
 		}
+		if s == "/" {
+			s += " " // the lexer refuses //, even if the second slash begins a comment
+		}
 		b.WriteString(s + "/* */")
 	}
 	return b.String()
@@ -142,6 +145,7 @@ func sibling(text *Text, pinned []int) string {
 
 // FuzzParse checks that no input causes a panic, and that the tree depends only on the shape and the pinned values.
 func FuzzParse(f *testing.F) {
+	f.Add("SELECT 0/0")
 	for _, path := range dataFiles(f) {
 		for _, line := range readLines(f, path) {
 			if isStatement(line) {
